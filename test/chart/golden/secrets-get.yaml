@@ -8,10 +8,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.7.0
+    helm.sh/chart: pika-operator-0.8.0
 spec:
   podSelector:
     matchLabels:
@@ -35,10 +35,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.7.0
+    helm.sh/chart: pika-operator-0.8.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -58,10 +58,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.7.0
+    helm.sh/chart: pika-operator-0.8.0
 automountServiceAccountToken: false
 
 ---
@@ -74,10 +74,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.7.0
+    helm.sh/chart: pika-operator-0.8.0
 rules:
   - apiGroups: [""]
     resources: [nodes]
@@ -91,10 +91,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.7.0
+    helm.sh/chart: pika-operator-0.8.0
 rules:
   - apiGroups: [pika.io]
     resources: [pikaclusters, pikatables, pikabackups]
@@ -168,10 +168,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.7.0
+    helm.sh/chart: pika-operator-0.8.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -190,10 +190,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.7.0
+    helm.sh/chart: pika-operator-0.8.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -213,10 +213,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.7.0
+    helm.sh/chart: pika-operator-0.8.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -236,10 +236,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.7.0
+    helm.sh/chart: pika-operator-0.8.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -260,10 +260,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.7.0
+    helm.sh/chart: pika-operator-0.8.0
     app.kubernetes.io/component: operator
 spec:
   selector:
@@ -283,10 +283,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.7.0
+    helm.sh/chart: pika-operator-0.8.0
     app.kubernetes.io/component: operator
 spec:
   replicas: 2
@@ -338,11 +338,11 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: "pika:0.7.0"
+          image: "pika:0.8.0"
           imagePullPolicy: IfNotPresent
           args:
             - operator
-            - --image=pika:0.7.0
+            - --image=pika:0.8.0
             - --etcd-image=quay.io/coreos/etcd:v3.6.16
             - --lease-name=pika-operator
             # Empty: all IPv4 and IPv6 addresses.
@@ -392,10 +392,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.7.0"
+    app.kubernetes.io/version: "0.8.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.7.0
+    helm.sh/chart: pika-operator-0.8.0
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
@@ -413,7 +413,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: "pika:0.7.0"
+      image: "pika:0.8.0"
       imagePullPolicy: IfNotPresent
       command: [/usr/local/bin/node, -e]
       args:
