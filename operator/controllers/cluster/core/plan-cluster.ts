@@ -25,7 +25,7 @@ import type { Claim, ClusterObservation } from "../../core/cluster-observation.t
 import { isServing } from "../../core/conditions.ts";
 import { healthOfCluster } from "../../core/health/health.ts";
 import { judgeReadiness } from "../../core/health/readiness.ts";
-import { blockOnOldVersion, isTooOld, isUnsupported } from "../../core/old-version.ts";
+import { blockOnOldVersion, isStopped, isTooOld, isUnsupported, runningVersionOf } from "../../core/old-version.ts";
 import type { ReadyReason } from "../../core/reasons/ready-reasons.ts";
 import type { OperatorSettings } from "../../core/settings.ts";
 import {
@@ -121,6 +121,8 @@ export interface ClusterPlan {
   readonly certificates: CertificatePlan | undefined;
   /** Present if the cluster's version is too old to build pods for. `isSpecValid` says whether the spec counts as accepted. */
   readonly tooOld?: { readonly isSpecValid: boolean };
+  /** The cluster is stopped, and only its status gets the spec's new version. The children follow in a later reconcile. */
+  readonly recordsRelease?: true;
 }
 
 export function planCluster(input: PlanInput): ClusterPlan {
@@ -183,6 +185,12 @@ export function planCluster(input: PlanInput): ClusterPlan {
     const restored = certificates.isInPlace ? planDeletedSets(input, blueprint, spread) : [];
     const children = [...forClients, ...planned.filter(isUpkeep), ...restored];
     return { ...nothing, certificates, children, desired: planPasswordOnly(input, clusterId) };
+  }
+  const running = runningVersionOf(observation.live);
+  if (running !== undefined && running !== blueprint.version && isStopped(observation)) {
+    // Store the new version before any pod starts. Once pods exist, a status with the old version would refuse the upgrade.
+    outcomes.push({ task: "secrets", result: retry("Applying", `recording version ${blueprint.version}`) });
+    return { ...nothing, certificates, recordsRelease: true };
   }
   const unbound = planUnbound(observation);
   outcomes.push({ task: "secrets", result: certificates.result }, { task: "storage class", result: unbound.result });

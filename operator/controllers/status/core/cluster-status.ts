@@ -120,7 +120,8 @@ function describeCluster(input: StatusInput, report: Report, nodeCount: number):
     ...backupPartOf(observation),
     ...monitoringPartOf(input.monitoring),
     ...dropAbsent({
-      acceptedSpec: plan.blueprint || plan.tooOld?.isSpecValid ? recordSpec(live) : previous.acceptedSpec,
+      acceptedSpec:
+        plan.blueprint || plan.recordsRelease || plan.tooOld?.isSpecValid ? recordSpec(live) : previous.acceptedSpec,
     }),
     ...reportedPartOf(previous, report),
     conditions: progressConditions(progressOf(input), report.conditions),
@@ -132,7 +133,7 @@ function describeCluster(input: StatusInput, report: Report, nodeCount: number):
  * They keep their values while the spec is refused, so that reverting the edit restores the old state.
  */
 function releasePart({ observation, plan, settings }: StatusInput): Pick<ClusterStatus, "version" | "images"> {
-  if (plan.blueprint) return releaseOf(observation, settings);
+  if (plan.blueprint || plan.recordsRelease) return releaseOf(observation, settings);
   const { version, images } = observation.live.status ?? {};
   return dropAbsent({ version, images });
 }

@@ -66,7 +66,17 @@ describe("a cluster of 0.5.0", () => {
       expect(kindsOf(cluster)).not.toContain("StatefulSet");
     }
     cluster.next(STOPPED);
+    cluster.next(STOPPED);
     expect([cluster.status.version, ...cluster.states("Ready")]).toEqual(["0.8.0", "True Suspended"]);
+    expect(kindsOf(cluster)).toContain("StatefulSet");
+  });
+
+  test("starts no pod of the new version until the status has that version, because a status write can be lost", () => {
+    const cluster = open();
+    cluster.spec = { version: "0.8.0" };
+    cluster.next(STOPPED);
+    expect([cluster.status.version, kindsOf(cluster)]).toEqual(["0.8.0", []]);
+    cluster.next(STOPPED);
     expect(kindsOf(cluster)).toContain("StatefulSet");
   });
 
@@ -84,6 +94,7 @@ describe("a cluster of 0.5.0", () => {
     expect(cluster.status.version).toBe("0.5.0");
     expect(cluster.message("Ready")).toContain('cannot be held at level 5: set this field to "7", or remove it');
     cluster.spec = { version: "0.8.0" };
+    cluster.next(STOPPED);
     cluster.next(STOPPED);
     const config = cluster.plan?.children.find(({ resource }) => resource.kind === "ConfigMap");
     expect(config?.object).toMatchObject({ data: { PIKA_RAISE_HELD_LEVEL: "true" } });

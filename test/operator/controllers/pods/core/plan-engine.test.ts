@@ -117,6 +117,7 @@ describe("the nodes' engine flag", () => {
     const sets = [nodeSetOf(cluster)];
     cluster.spec = clusterWith("RocksDB", "0.8.0").spec;
     cluster.next({ sets, pods: [], manager: NONE_READY });
+    cluster.next({ sets, pods: [], manager: NONE_READY });
     expect([cluster.status.version, flagOf(cluster)]).toEqual(["0.8.0", undefined]);
   });
 
