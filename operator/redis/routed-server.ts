@@ -104,11 +104,6 @@ export class RoutedServer extends Server {
     return this.#leaders[this.ranges?.slotOf(key, 0, key.length) ?? redisSlotOf(key, 0, key.length)] ?? this.entry;
   }
 
-  /** Like `leaderOf`, but takes a Redis hash slot instead of a key. Not valid for a Range table. */
-  leaderOfRedisSlot(redisSlot: number): ClusterNode {
-    return this.#leaders[redisSlot] ?? this.entry;
-  }
-
   /** Reads the table's leaders and clock. The last result is reused until a failure, or until it is older than `SURVEY_MS`. */
   survey(lane: Lane): Promise<void> {
     if (this.clock.monotonicMs() - this.#surveyedMs > SURVEY_MS) this.#survey = undefined;

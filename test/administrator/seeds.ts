@@ -7,7 +7,7 @@ import { present } from "../../node/base/assert.ts";
 import { Dice } from "../swarm/plan/dice.ts";
 import { Violation } from "./invariants.ts";
 import { drawSetup, type Setup } from "./setup.ts";
-import { isBefore, Site } from "./site.ts";
+import { Site } from "./site.ts";
 import { APPLICATION_STEPS, drawKeys, stopWriter, write } from "./steps/applications.ts";
 import { ARCHIVE_STEPS } from "./steps/archive.ts";
 import { COPY_STEPS } from "./steps/copies.ts";
@@ -65,8 +65,7 @@ export function describeResult({ seed, trace, failure }: SeedResult, flags: read
 }
 
 async function playBatch(seeds: readonly number[], options: SeedsOptions): Promise<SeedResult[]> {
-  const mayApproximate = !isBefore(options.program, 7);
-  const setupOf = (seed: number): Setup => drawSetup(seed, diceFor(seed, "setup"), mayApproximate);
+  const setupOf = (seed: number): Setup => drawSetup(seed, diceFor(seed, "setup"));
   const sharing = seeds.map(setupOf).filter(({ hasBackup }) => !hasBackup);
   const shared = sharing.length > 0 ? await Site.start(options.program, sharing) : undefined;
   const waiting = seeds.values();

@@ -78,9 +78,9 @@ const UNORDERED = SETTINGS.table.filter((settings) => !("orderedKeys" in setting
 
 /**
  * Draws a seed's servers, tables and data. Most data sets are small, because large ones would take most of a seed's time.
- * @param mayApproximate whether the program supports `keyCount: Approximate`. Every third seed then uses it.
+ * Every third seed uses `keyCount: Approximate`.
  */
-export function drawSetup(seed: number, dice: Dice, mayApproximate: boolean): Setup {
+export function drawSetup(seed: number, dice: Dice): Setup {
   const hasBackup = dice.chance(0.2);
   const limit = dice.maybe({ limit: dice.pick(["noeviction", "allkeys-lru", "volatile-random"]) }, 0.25);
   const isTableLimited = dice.chance(0.5);
@@ -99,7 +99,7 @@ export function drawSetup(seed: number, dice: Dice, mayApproximate: boolean): Se
     draw(`orders-${seed}`, "table", hasBackup ? fill(SMALL, HEAVY) : fill(SMALL)),
     draw(`spare-${seed}`, "table", isTableLimited ? limit : {}),
   ];
-  if (!mayApproximate || seed % 3 !== 1) return { hasBackup, places };
+  if (seed % 3 !== 1) return { hasBackup, places };
   const names = dice.subset(places.filter((place) => place.kind === "table" && !place.limit).map(({ name }) => name));
   const approximate = (place: PlaceSetup): PlaceSetup => ({
     ...place,

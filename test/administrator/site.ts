@@ -1,6 +1,5 @@
 /** A cluster under `pika up`, and the manifests that the administrator edits. */
 
-import { execFileSync } from "node:child_process";
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { secretText } from "../support/backup/backup-manifests.ts";
@@ -18,12 +17,6 @@ export const SMALL_QUOTA = "1Mi";
 export const SMALL_CACHE_BYTES = 4 * 1024 * 1024;
 export const BALLAST = "ballast";
 const START_MS = 150_000;
-
-/** Whether the program's version is older than `0.<minor>.0`. */
-export function isBefore(program: string, minor: number): boolean {
-  const version = execFileSync(program, ["--version"], { encoding: "utf8" });
-  return Number(/^0\.(\d+)\./.exec(version)?.[1]) < minor;
-}
 
 export class Site {
   readonly cluster: LocalProcesses;
@@ -65,13 +58,6 @@ export class Site {
 
   get archiveUrl(): string {
     return `file://${join(this.cluster.dataDir, "archive")}`;
-  }
-
-  /**
-   * Waits until the archiver has stopped archiving the table. Returns at once for releases before 0.6.0, which do not log that.
-   */
-  async untilUnarchived(table: string): Promise<void> {
-    if (!isBefore(this.cluster.program, 6)) await this.cluster.untilUnarchived(table);
   }
 
   /** Merges the fields into the table's spec, and adds the table if it is new. A field whose value is undefined is removed. */

@@ -114,7 +114,7 @@ describe.runIf(canRun("layout tests of the console", LACKS_BROWSER))("the consol
     expect(await cardOf(page, "Health").textContent()).not.toContain("no password");
   });
 
-  test("a metric that an older release lacks is shown as 'Not reported', not as 0", async () => {
+  test("a metric that a node has not reported is shown as 'Not reported', not as 0", async () => {
     await visit("tables/cache", "Table cache is healthy");
     for (const card of ["Clients", "Hit rate"])
       expect(await cardOf(page, card).textContent()).toContain("Not reported");

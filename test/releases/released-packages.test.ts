@@ -5,7 +5,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { run } from "../support/processes/program.ts";
-import { hasCommit, ProgramCopy } from "./program-copy.ts";
 import { hasSamePackages, installPackages, type PackageFiles } from "./released-packages.ts";
 
 const STORE = { version: "1.0.0", integrity: "sha512-a" };
@@ -59,10 +58,4 @@ test("concurrent processes share one installation, which is cached, and a failed
   expect(readVersion(modules, "store")).toBe("1.0.0");
   expect(() => installPackages(other, cache)).toThrow("ENOENT");
   expect(readdirSync(cache)).toHaveLength(1);
-});
-
-test.runIf(hasCommit("40b0731", "the packages of a release"))("0.2.0 gets its own, older tar-stream", () => {
-  const copy = new ProgramCopy("40b0731");
-  onTestFinished(() => copy.remove());
-  expect(readVersion(copy.path("node_modules"), "tar-stream")).toBe("3.2.2");
 });

@@ -193,7 +193,7 @@ test("a table that only a late node has is recovered as NAME-lost-ID if a new ta
   expect(run.notes.filter((text) => text.includes(note))).toHaveLength(1);
 });
 
-test("nodes that are too old to report their topology keep it, and do not block the creation of new tables", async () => {
+test("nodes that cannot report their topology keep it, and do not block the creation of new tables", async () => {
   const run = new Run(2);
   const { world } = run;
   await run.start();
@@ -208,7 +208,7 @@ test("nodes that are too old to report their topology keep it, and do not block 
   expect(world.nodes.map(({ topology }) => topology)).toEqual(known);
   expect(run.state.assignments.has(findTable(run.state, "beta")?.table.id as never)).toBe(true);
   expect(run.notes.filter((text) => text.includes("has not reported it"))).toHaveLength(1);
-  // One upgraded node is enough: it reports the newer topology, and then all nodes catch up.
+  // One node is enough: it reports the newer topology, and then all nodes catch up.
   for (const node of world.nodes.slice(0, 1)) node.canReport = true;
   await world.pass(2000);
   for (const { topology } of world.nodes) expect(topology?.epoch).toBe(run.state.epoch);

@@ -34,10 +34,6 @@ export class NodeLoads {
     if (isLeader) this.#leaders.set(node, this.leaders(node) + 1);
   }
 
-  removeReplica(node: NodeId): void {
-    this.#replicas.set(node, this.replicas(node) - 1);
-  }
-
   leaders(node: NodeId): number {
     return this.#leaders.get(node) ?? 0;
   }

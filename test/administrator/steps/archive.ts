@@ -61,7 +61,7 @@ async function editArchived(world: World, dice: Dice): Promise<void> {
   world.note(`spec.backup.tables becomes ${[...site.archived].join(", ")}`);
   site.write();
   demandSuccess(await world.run(`${APPLY} --wait`));
-  if (!site.archived.has(place.name)) await site.untilUnarchived(place.name);
+  if (!site.archived.has(place.name)) await site.cluster.untilUnarchived(place.name);
 }
 
 /**

@@ -56,7 +56,7 @@ test("the console's views describe a healthy cluster, and contain no secret", as
   for (const secret of [PASSWORD_HASH, SECRET, "secretIds", "hashSeed"]) expect(all).not.toContain(secret);
 });
 
-test("a table's share of the command thread comes from its busiest node, and is partial or unknown if old nodes report none", async () => {
+test("a table's share of the command thread comes from its busiest node, and is partial or unknown if nodes report none", async () => {
   const { client, managers, loads } = await start();
   const { id } = await managers.table("orders");
   const report = (name: string, ...percents: number[]) =>

@@ -295,10 +295,6 @@ export class Cluster {
     await this.#tree.run(["fallocate", "-l", `${Math.max(1, blocks * size)}`, join(path, ".filled")]);
   }
 
-  async emptyFilledVolume(claim: string): Promise<void> {
-    await this.#tree.run(["rm", "-f", join(await this.#volumePath(claim), ".filled")]);
-  }
-
   /**
    * Sends SIGKILL to one program in each of the pods at the same moment. The kubelet then restarts the containers.
    * @param program the process name, as in /proc/PID/comm.

@@ -15,7 +15,7 @@ export function newStateFile(): string {
   return join(makeFolder(), "state.json");
 }
 
-/** Starts a table whose `url` points to a proxy that makes PIKA LOGS fail, as it does on an older cluster. */
+/** Starts a table whose `url` points to a proxy that makes PIKA LOGS fail, as it does for a user who may not run it. */
 export async function startTableWithoutLogs(): Promise<TestEnd> {
   const table = await startTable();
   return {

@@ -121,7 +121,7 @@ export class HistoryNode {
   #received: Topology | undefined;
   topology: Topology | undefined;
   held = new Map<string, Held>();
-  /** Whether the node reports its newer topology to a manager with restored metadata. Nodes of release 0.1.0 cannot. */
+  /** Whether the node reports its newer topology to a manager with restored metadata. */
   canReport = true;
   /** Whether the node is stopped or partitioned from the others. */
   isDown = false;

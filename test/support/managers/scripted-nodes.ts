@@ -118,14 +118,6 @@ export class ScriptedNodes {
     return ScriptedNodes.#start(play, { count: machines.length, table, cluster: {} });
   }
 
-  /** Starts a manager that has the cluster's spec, but no nodes and no tables. */
-  static async withoutNodes(cluster: Pick<ClusterSpec, "nodes"> & Partial<ClusterSpec>) {
-    const play = new ScriptedNodes();
-    await play.elect();
-    await play.session.putCluster({ owner: "o", generation: 1, spec: { adminPasswordHashes: [], ...cluster } });
-    return play;
-  }
-
   static async #start(
     play: ScriptedNodes,
     { count, table, cluster }: { count: number; table: Partial<TableSpec>; cluster: Partial<ClusterSpec> },

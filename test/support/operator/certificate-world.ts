@@ -76,10 +76,6 @@ export class CertificateWorld {
     this.#note("lost");
   }
 
-  loseRole(role: CertificateRole): void {
-    this.#roles.set(role, { role, kind: "Absent" });
-  }
-
   /** Describes the first case in which one process would reject another's certificate. Returns undefined if there is none. */
   findDistrust(): string | undefined {
     for (const [server, shown] of this.#loaded) {

@@ -55,7 +55,7 @@ export async function surfaceText(metrics: Readonly<Record<string, readonly Desc
     ...(await processMetricLines()),
     ...routeLines(),
     ...customResourceDefinitions().flatMap((definition) => resourceLines(definition as unknown as Definition)),
-    ...conditionLines(join(import.meta.dirname, "../../..")),
+    ...conditionLines(),
     ...readdirSync(CHARTS).flatMap(chartLines),
     ...(await runningNodeLines()),
   ];

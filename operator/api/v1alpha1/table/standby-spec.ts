@@ -54,8 +54,7 @@ export function standbyPlanOf(spec: Spec, tableName: string): StandbyPlan {
 /**
  * Returns the table spec to send to the managers, with the standby settings added.
  * For a table that never was a standby, returns `ordinary` unchanged.
- * A standby's spec deliberately has 0 slots and no split keys. A manager that is too old to know `replicaOf` then refuses the
- * spec, instead of creating an ordinary table.
+ * A standby's spec has 0 slots and no split keys, because the managers take both from its source.
  * @param ordinary the spec without standby settings.
  */
 export function declareStandby(ordinary: TableSpec, plan: StandbyPlan, known: KnownTable | undefined): TableSpec {

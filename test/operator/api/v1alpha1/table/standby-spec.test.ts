@@ -69,7 +69,7 @@ describe("the spec of a standby that is sent to the managers", () => {
   const ranges = { slots: 2, orderedKeys: true, splitKeys: ["m"] } satisfies Partial<TableSpec>;
   const promoted = { spec: { ...WANTED, ...ranges, leaders: "Together" }, standby: { state: "Promoted" } } as const;
 
-  test("has zero slots and no split keys, so that a manager too old for standbys refuses it", () => {
+  test("has zero slots and no split keys, because the managers take both from the source", () => {
     const plan = planOf({ distribution: "Range", splitKeys: ["m"], replicaOf: { url } });
     const spec = declareStandby({ ...WANTED, ...ranges }, plan, undefined);
     expect([spec.slots, spec.splitKeys, spec.replicaOf?.shape]).toEqual([0, undefined, { splitKeys: ["m"] }]);
