@@ -14,6 +14,7 @@
 
 import { parseArgs } from "node:util";
 import { messageOf } from "../../node/base/errors.ts";
+import { say } from "../support/say.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { ApplicationProcess } from "./application-process.ts";
 import { APPLICATIONS, type Application } from "./applications.ts";
@@ -43,10 +44,6 @@ const SIGNALS = ["SIGINT", "SIGTERM"];
 const failed = new Set<string>();
 const runs: Run[] = [];
 let passedCount = 0;
-
-function say(text: string): void {
-  process.stdout.write(`${text}\n`);
-}
 
 function fail(name: string, error: unknown, output = ""): void {
   failed.add(name);

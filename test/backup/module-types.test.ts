@@ -2,19 +2,13 @@
 
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { compare } from "../support/backup/compare-bench.ts";
-import {
-  importBetween,
-  makeFolder,
-  type Rewrite,
-  startProxy,
-  startRedis,
-  startTable,
-} from "../support/backup/import-bench.ts";
+import { importBetween, type Rewrite, startProxy, startRedis, startTable } from "../support/backup/import-bench.ts";
 import { bytesOf, exportFile, importFile, key, rdbFile, saveFile, text, time } from "../support/backup/rdb-files.ts";
-import { RestoreBench } from "../support/backup/restore-bench.ts";
+import { startBench } from "../support/backup/restore-bench.ts";
 import type { LiveNodeOptions } from "../support/nodes/live-node.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 
 const FAR_MS = 4_000_000_000_000;
 const SMALL = '{"b":1.0,"2":[9007199254740993],"a":null}';
@@ -59,8 +53,7 @@ async function startOther(options: LiveNodeOptions = {}) {
 }
 
 test("full and partial restores recover JSON documents and Bloom filters, from both base copies and the log", async () => {
-  const bench = await RestoreBench.start();
-  onTestFinished(() => bench.stop());
+  const bench = await startBench();
   const { source, client } = bench;
   await source.client.askAll(DATA);
   await source.copy();

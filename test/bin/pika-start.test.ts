@@ -2,14 +2,14 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { markOf } from "../../node/base/process/process-mark.ts";
 import { StateDirectory } from "../../operator/cli/local/state-directory.ts";
 import { canRun } from "../support/not-run.ts";
 import { run } from "../support/processes/program.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
@@ -25,7 +25,7 @@ describe.runIf(canRun("the program as process 1", lacks))("pika as PID 1", () =>
   test("exits on a SIGTERM that arrives right after its start", async () => {
     const program = [process.execPath, "--import", REPORT_LOADING, join(ROOT, "bin/pika-start.ts")];
     const verb = ["node", "--managers", "http://127.0.0.1:1"];
-    const directory = mkdtempSync(join(tmpdir(), "pika-start-"));
+    const directory = makeFolder();
     const secret = join(directory, "secret");
     writeFileSync(secret, "nobody asks");
     const flags = ["--secret-file", secret, "--data-dir", join(directory, "data"), "--port", "0"];
@@ -36,7 +36,6 @@ describe.runIf(canRun("the program as process 1", lacks))("pika as PID 1", () =>
     await once(parent.stdout, "data");
     process.kill(pid, "SIGTERM");
     expect(await gone).toEqual([0, null]);
-    rmSync(directory, { recursive: true });
   });
 });
 
@@ -50,7 +49,7 @@ describe("exit codes", () => {
   });
 
   test("a command that SIGTERM interrupts exits with code 143", async () => {
-    const directory = mkdtempSync(join(tmpdir(), "pika-start-"));
+    const directory = makeFolder();
     // This process ignores SIGTERM, so `pika down` keeps waiting for it.
     const deaf = spawn(process.execPath, [
       "-e",
@@ -68,6 +67,5 @@ describe("exit codes", () => {
     down.kill("SIGTERM");
     expect(await gone).toEqual([143, null]);
     deaf.kill("SIGKILL");
-    rmSync(directory, { recursive: true });
   });
 });

@@ -1,7 +1,6 @@
 /** Tests the output of the cluster chart (charts/pika), and runs its `helm test` script against a real node. */
 
-import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
@@ -12,6 +11,7 @@ import { ROOT, readVersion } from "../../packaging/checkout.ts";
 import { TestCa } from "../support/network/certificates.ts";
 import { createWholeNode } from "../support/nodes/whole-node.ts";
 import { startCommand } from "../support/operator/kubectl-plugin.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 import { CLUSTER_CHART, hasHelm, helm, type Rendered, readObjects, valueFlags } from "./helm.ts";
 
 type Values = Readonly<Record<string, unknown>>;
@@ -54,8 +54,7 @@ describe.runIf(hasHelm())("the chart for a cluster", () => {
   });
 
   test("omits a table that a parent chart disables", () => {
-    const parent = mkdtempSync(join(tmpdir(), "pika-parent-"));
-    onTestFinished(() => rmSync(parent, { recursive: true }));
+    const parent = makeFolder();
     cpSync(CLUSTER_CHART, join(parent, "charts/pika"), { recursive: true });
     writeFileSync(join(parent, "Chart.yaml"), "{apiVersion: v2, name: shop, version: 1.0.0}");
     writeFileSync(join(parent, "values.yaml"), "pika: {tables: {default: {enabled: false}, orders: {enabled: true}}}");
@@ -121,7 +120,7 @@ describe.runIf(hasHelm())("the chart for a cluster", () => {
   });
 
   test("has a `helm test` hook that passes only with the right password and certificates", async () => {
-    const directory = mkdtempSync(join(tmpdir(), "pika-chart-"));
+    const directory = makeFolder();
     const write = (files: Readonly<Record<string, string>>): void => {
       for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
     };
@@ -136,10 +135,7 @@ describe.runIf(hasHelm())("the chart for a cluster", () => {
       tlsDir: directory,
       tlsClientCaFile: join(directory, "ca.crt"),
     });
-    onTestFinished(async () => {
-      await node.stop();
-      rmSync(directory, { recursive: true });
-    });
+    onTestFinished(() => node.stop());
     await node.start();
     const pod = specOf("Pod", { "cluster.spec.tls.clientCertificates.caSecretRef": { name: "ca", key: "ca.crt" } });
     const [{ args }] = (pod as { containers: [{ args: string[] }] }).containers;

@@ -6,6 +6,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { hasCluster } from "../kube/cluster/needs.ts";
 import type { KubeObject } from "../kube/control-plane/kube-api.ts";
+import type { Values } from "../kube/ground/object-shapes.ts";
 import { PROGRAM_LAYOUT } from "../kube/images/layout.ts";
 import { type OwnStage, Stage } from "../kube/stage/stage.ts";
 import { StageNamespace } from "../kube/stage/stage-namespace.ts";
@@ -15,10 +16,6 @@ const NAMESPACE = "secure";
 const ROLES = ["etcd", "manager", "node", "operator"] as const;
 const AWHILE = { timeoutMs: 60_000 };
 type Role = (typeof ROLES)[number];
-
-interface Secret extends KubeObject {
-  readonly data?: Readonly<Record<string, string>>;
-}
 
 interface Pod extends KubeObject {
   readonly status: { readonly containerStatuses?: readonly { readonly restartCount: number }[] };
@@ -54,8 +51,8 @@ describe.runIf(hasCluster())("internal TLS on a full Kubernetes cluster", () => 
     `demo-${role}-${index}.demo-${role}.${NAMESPACE}.svc.cluster.local`;
   const runIn = async (pod: string, script: string): Promise<string> =>
     (await place.kubectl(["exec", pod, "--", PROGRAM_LAYOUT.node, "-e", script])).trim();
-  const secret = (name: string): Promise<Secret> =>
-    stage.cluster.api.get<Secret>(`/api/v1/namespaces/${NAMESPACE}/secrets/${name}`);
+  const secret = (name: string): Promise<Values> =>
+    stage.cluster.api.get<Values>(`/api/v1/namespaces/${NAMESPACE}/secrets/${name}`);
   const textsOf = async (name: string): Promise<Record<string, string>> => {
     const { data } = await secret(name);
     return Object.fromEntries(

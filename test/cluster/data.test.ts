@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Cluster } from "../kube/cluster/cluster.ts";
 import { hasCluster, hasKubernetes } from "../kube/cluster/needs.ts";
 import type { KubeObject } from "../kube/control-plane/kube-api.ts";
+import { pikaCluster, pikaTable } from "../kube/ground/manifests.ts";
 import { type OwnStage, Stage, SYSTEM } from "../kube/stage/stage.ts";
 import { StageNamespace } from "../kube/stage/stage-namespace.ts";
 import { sayNotRun } from "../support/not-run.ts";
@@ -24,22 +25,12 @@ const API = "pika.io/v1alpha1";
 
 /** A cluster with one manager and one etcd member, and a table with two replicas. */
 const SMALL = [
-  {
-    apiVersion: API,
-    kind: "PikaCluster",
-    metadata: { name: "demo" },
-    spec: {
-      nodes: { replicas: 3, storage: { size: "1Gi" }, config: { cacheBytes: "16Mi" } },
-      manager: { replicas: 1 },
-      etcd: { managed: { replicas: 1 } },
-    },
-  },
-  {
-    apiVersion: API,
-    kind: "PikaTable",
-    metadata: { name: "default" },
-    spec: { clusterRef: { name: "demo" }, slots: 8, replicas: 2 },
-  },
+  pikaCluster("demo", {
+    nodes: { replicas: 3, storage: { size: "1Gi" }, config: { cacheBytes: "16Mi" } },
+    manager: { replicas: 1 },
+    etcd: { managed: { replicas: 1 } },
+  }),
+  pikaTable("default", { slots: 8, replicas: 2 }),
 ];
 
 const hasAny = hasKubernetes();

@@ -6,6 +6,7 @@
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { hasCluster } from "../kube/cluster/needs.ts";
+import { pikaCluster } from "../kube/ground/manifests.ts";
 import { type OwnStage, Stage } from "../kube/stage/stage.ts";
 import { StageNamespace } from "../kube/stage/stage-namespace.ts";
 
@@ -19,12 +20,7 @@ interface Role {
 function small(spec: { readonly nodes?: object; readonly [field: string]: unknown } = {}): object {
   const counts = { manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
   const nodes = { replicas: 1, ...spec.nodes };
-  return {
-    apiVersion: "pika.io/v1alpha1",
-    kind: "PikaCluster",
-    metadata: { name: "small" },
-    spec: { ...counts, ...spec, nodes },
-  };
+  return pikaCluster("small", { ...counts, ...spec, nodes });
 }
 
 function quota(pods: number): object {

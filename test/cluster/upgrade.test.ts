@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { THIS_RELEASE } from "../../node/base/transitions.ts";
 import { CHART } from "../chart/helm.ts";
 import { hasCluster } from "../kube/cluster/needs.ts";
+import { pikaCluster, pikaTable } from "../kube/ground/manifests.ts";
 import { Stage, SYSTEM } from "../kube/stage/stage.ts";
 import { StageNamespace } from "../kube/stage/stage-namespace.ts";
 import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
@@ -17,17 +18,13 @@ const WHAT = "the upgrade of a cluster of 0.5.0";
 const PODS = "pika.io/cluster=demo";
 const KEYS = Array.from({ length: 40 }, (_, i) => `key-${i}`);
 
-function resource(kind: string, name: string, spec: object): object {
-  return { apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec };
-}
-
 function passwords(table: string): object {
   return { apiVersion: "v1", kind: "Secret", metadata: { name: "passwords" }, stringData: { table, ann: "of-ann" } };
 }
 
 function orders(users: readonly object[]): object {
   const passwordSecretRef = { name: "passwords", key: "table" };
-  return resource("PikaTable", "orders", { clusterRef: { name: "demo" }, slots: 8, passwordSecretRef, users });
+  return pikaTable("orders", { slots: 8, passwordSecretRef, users });
 }
 
 describe.runIf(hasCluster(WHAT) && hasCommit(COMMIT, WHAT))("a cluster of 0.5.0 under this operator", () => {
@@ -61,7 +58,7 @@ describe.runIf(hasCluster(WHAT) && hasCommit(COMMIT, WHAT))("a cluster of 0.5.0 
       etcd: { managed: { replicas: 1 } },
     };
     const ann = { name: "ann", passwordSecretRef: { name: "passwords", key: "ann" }, rules: "+@all ~*" };
-    await place.apply(passwords("first"), resource("PikaCluster", "demo", cluster), orders([ann]));
+    await place.apply(passwords("first"), pikaCluster("demo", cluster), orders([ann]));
     await place.ready("demo", ["orders"]);
     const write = () => redis("orders", "first", "mset", ...KEYS.flatMap((key) => [key, key]));
     await place.wait("the first write", async () => (await write()) === "OK");

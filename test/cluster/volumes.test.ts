@@ -7,6 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import type { ClusterStatus } from "../../operator/controllers/core/cluster-observation.ts";
 import { hasCluster } from "../kube/cluster/needs.ts";
+import { replacing } from "../kube/ground/manifests.ts";
 import type { ClientPod } from "../kube/stage/client-pod.ts";
 import { type OwnStage, Stage } from "../kube/stage/stage.ts";
 import { StageNamespace } from "../kube/stage/stage-namespace.ts";
@@ -30,10 +31,6 @@ const CLOSED_CONNECTION = /Connection is closed|max retries per request|Stream i
 const POLL_MS = 500;
 const TIMEOUT_MS = 30 * 60_000;
 const clock = new SystemClock();
-
-function replacing(storageClassName: string, size: string): object {
-  return { storage: { storageClassName, size, replaceWith: { storageClassName, size } } };
-}
 
 function say(text: string): void {
   process.stdout.write(`${Math.round(process.uptime())} s: ${text}\n`);

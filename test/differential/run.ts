@@ -7,6 +7,7 @@
 
 import { KEY_COUNTS } from "../../node/meta/tables/key-count.ts";
 import { REDIS_VERSIONS } from "../support/random-commands/family.ts";
+import { say } from "../support/say.ts";
 import { Comparison, Difference, showCommand } from "./comparison.ts";
 import { FAKETIME_LIBRARY } from "./shared-clock.ts";
 
@@ -17,7 +18,6 @@ const wantedCount = Number(process.env.COMMANDS || 1_000_000);
 const first = Number(process.env.FIRST || 1);
 const version = REDIS_VERSIONS.find((one) => one === (process.env.REDIS || "7.0"));
 const counting = KEY_COUNTS.find((one) => one === (process.env.KEY_COUNT || "Exact"));
-const say = (line: string) => process.stdout.write(`${line}\n`);
 
 if (version === undefined) throw new Error(`REDIS must be one of ${REDIS_VERSIONS.join(", ")}`);
 if (counting === undefined) throw new Error(`KEY_COUNT must be one of ${KEY_COUNTS.join(", ")}`);

@@ -1,18 +1,17 @@
 /** Runs the script of docs/operations/security.md that rotates the cluster secret, with fake tools. It must never store an empty secret. */
 
 import { spawnSync } from "node:child_process";
-import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, afterEach, expect, test } from "vitest";
+import { afterEach, expect, test } from "vitest";
+import { makeSuiteFolder } from "../support/temporary-folder.ts";
 
 const TEXT = readFileSync(join(import.meta.dirname, "../../docs/operations/security.md"), "utf8");
 const [, COMMANDS = ""] = /```\n(old=[^`]*)```/.exec(TEXT) ?? [];
 const [OLD, NEW] = ["0".repeat(64), "1".repeat(64)];
 
-const folder = mkdtempSync(join(tmpdir(), "pika-rotate-"));
+const folder = makeSuiteFolder();
 afterEach(() => rmSync(join(folder, "patches"), { force: true }));
-afterAll(() => rmSync(folder, { recursive: true }));
 
 /** The shell code of each fake tool. `base64` refuses -w, as that of macOS does. */
 const TOOLS = {

@@ -2,8 +2,7 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
@@ -13,6 +12,7 @@ import { freePort } from "../support/free-port.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { PikaProcess } from "../support/processes/pika-process.ts";
 import { BUILT_START } from "../support/runner/built-program.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const TABLE = "/api/tables/default";
@@ -101,8 +101,7 @@ async function listConsoleModules(args: readonly string[], mark: string): Promis
 }
 
 test("node and manager processes load no module of the console", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "pika-console-"));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = makeFolder();
   const secret = ["--secret-file", join(directory, "secret")];
   writeFileSync(join(directory, "secret"), "5e".repeat(32));
   const port = await freePort();

@@ -6,7 +6,7 @@
 
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import { ListWriter } from "../support/clients/list-writers.ts";
 import { canMount, SmallDisk } from "../support/limits/small-disk.ts";
 import { PAUSED_DETECTION_SECONDS } from "../support/processes/detection.ts";
@@ -17,11 +17,6 @@ import { waitFor } from "../support/wait-for.ts";
 
 const MIB = 1024 * 1024;
 const SIZE_MIB = 64;
-
-const cleanups: (() => Promise<void> | void)[] = [];
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
 
 /** Returns how many of the writer's writes were refused, and checks that every error matches `allowed`. */
 function refusalsOf(writer: ListWriter, allowed: RegExp): number {
@@ -46,7 +41,7 @@ describe.skipIf(!canMount())("a full disk", () => {
   async function startAlone(watermarkBytes: number) {
     const cluster = new ProcessCluster();
     const disk = new SmallDisk(cluster.dataOf("alone"), SIZE_MIB);
-    cleanups.push(async () => {
+    onTestFinished(async () => {
       await cluster.end("SIGKILL");
       disk.remove();
       await cluster.remove();
@@ -62,7 +57,7 @@ describe.skipIf(!canMount())("a full disk", () => {
     const redis = cluster.client("alone");
     await redis.mset("kept", "a", "deleted", "b", "matched:1", "c", "matched:2", "d");
     const writer = new ListWriter({ name: "w", port: node.port, padding: "x".repeat(500), pauseMs: 1 });
-    cleanups.push(() => writer.close());
+    onTestFinished(() => writer.close());
     writer.start();
     await writer.advanced(200);
     disk.fillTo(8 * MIB);
@@ -94,7 +89,7 @@ describe.skipIf(!canMount())("a full disk", () => {
     await redis.set("kept", "a");
     disk.fillTo(12 * MIB);
     const writer = new ListWriter({ name: "w", port: node.port, padding: "x".repeat(10_000), pauseMs: 1 });
-    cleanups.push(() => writer.close());
+    onTestFinished(() => writer.close());
     writer.start();
     const full = /^(OOM|MISCONF) .*(disk|no space)/i;
     const isFull = () => {
@@ -122,7 +117,7 @@ describe.skipIf(!canMount())("a full disk", () => {
     const isReserved = () => statSync(reserve, { throwIfNoEntry: false })?.blocks === reserveBytes / 512;
     await waitFor(isReserved, { timeoutMs: 60_000, what: "the reserve" });
     const writer = new ListWriter({ name: "w", port: node.port, padding: "x".repeat(10_000), pauseMs: 1 });
-    cleanups.push(() => writer.close());
+    onTestFinished(() => writer.close());
     writer.start();
     await writer.advanced(300);
     // A slot is unavailable while it rolls back writes that could not be logged.
@@ -168,7 +163,7 @@ describe.skipIf(!canMount())("a full disk", () => {
     const cluster = await LocalClusterProcess.create("full", 3);
     const disk = new SmallDisk(cluster.dataOf("node-1"), SIZE_MIB);
     const writers: ListWriter[] = [];
-    cleanups.push(async () => {
+    onTestFinished(async () => {
       for (const writer of writers) writer.close();
       await cluster.down();
       disk.remove();
@@ -209,7 +204,7 @@ spec: {clusterRef: {name: full}, slots: 4, replicas: 3}
     await c.advanced(100);
     // Simulate another program that takes every byte that the node frees.
     const filler = setInterval(() => disk.fillTo(0), 5);
-    cleanups.push(() => clearInterval(filler));
+    onTestFinished(() => clearInterval(filler));
     const listNodes = () => cluster.askManagers((client) => client.nodes());
     const awaitRelief = (node: number) =>
       waitFor(async () => (await listNodes())[node]?.leads === 0, {

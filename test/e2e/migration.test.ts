@@ -5,8 +5,8 @@ import { Application } from "../migration/application.ts";
 import { FollowingImport } from "../migration/following-import.ts";
 import { expectEqual, finishAndCompare, prepare } from "../migration/migration-steps.ts";
 import { startSingleSource } from "../migration/sources.ts";
-import { makeFolder } from "../support/backup/import-bench.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 
 test("pika import --follow migrates a Redis under writes into a table, even if the import is killed and restarted", {
   timeout: 300_000,

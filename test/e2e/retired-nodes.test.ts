@@ -4,8 +4,7 @@
  * test/node/engine/data-directory.test.ts covers kills in the middle of the quarantine.
  */
 
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -15,6 +14,7 @@ import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader }
 import { notesOf } from "../support/managers/notes.ts";
 import { PATIENT_DETECTION_SECONDS } from "../support/processes/detection.ts";
 import { PikaProcess } from "../support/processes/pika-process.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 import { eventually, waitFor } from "../support/wait-for.ts";
 
 const KEYS = Array.from({ length: 400 }, (_, i) => `key-${i}`);
@@ -28,7 +28,7 @@ let connections: Redis[];
 
 beforeEach(async () => {
   play = new Playground();
-  root = mkdtempSync(join(tmpdir(), "retired-"));
+  root = makeFolder();
   writeFileSync(join(root, "secret"), SECRET);
   processes = [];
   connections = [];
@@ -44,7 +44,6 @@ afterEach(async () => {
     await process.ended();
   }
   await play.stop();
-  rmSync(root, { recursive: true, force: true });
 });
 
 const directoryOf = (name: string): string => join(root, name);

@@ -3,8 +3,7 @@
  * A `text` block lists lines that the `sh` block before it prints, in any spacing. In it, `…` stands for any text.
  */
 
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { DEFAULT_DATA_DIR } from "../../operator/cli/local/state-directory.ts";
@@ -12,6 +11,7 @@ import { startCommand } from "../support/operator/kubectl-plugin.ts";
 import { PATIENT_DETECTION_SECONDS } from "../support/processes/detection.ts";
 import { findPortBase, LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { PIKA, ROOT } from "../support/processes/program.ts";
+import { makeSuiteFolder } from "../support/temporary-folder.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const PAGE = readFileSync(join(ROOT, "docs/tour.md"), "utf8");
@@ -27,7 +27,7 @@ const steps = PAGE.split("```sh\n")
   }));
 
 /** A temporary directory that serves as both the reader's home directory and the checkout. */
-const home = mkdtempSync(join(tmpdir(), "pika-tour-"));
+const home = makeSuiteFolder();
 let cluster: LocalClusterProcess;
 
 function patternOf(line: string): RegExp {
@@ -72,7 +72,6 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await cluster.remove();
-  rmSync(home, { recursive: true, force: true });
 });
 
 test("every command of the tour works, and prints what the page says", { timeout: 480_000 }, async () => {

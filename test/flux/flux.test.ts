@@ -8,7 +8,6 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { hasControlPlane, type SharedCluster, shareControlPlane } from "../kube/control-plane/shared-control-plane.ts";
 import {
   CLUSTER,
-  createRepository,
   installAndRename,
   LONG_SECONDS,
   readTables,
@@ -18,6 +17,7 @@ import {
 } from "../kube/gitops/sync-scenario.ts";
 import { OperatorGround, type OperatorPlace, readExample } from "../kube/ground/operator-ground.ts";
 import { cacheFolder } from "../support/conda.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 
 const PROGRAM = join(cacheFolder(), "flux-sync");
 const run = promisify(execFile);
@@ -45,7 +45,7 @@ describe.runIf(hasControlPlane())("Flux", () => {
   afterAll(() => ground?.close());
 
   function createSync(...flags: readonly string[]): Sync {
-    const file = join(createRepository(), "resources.yaml");
+    const file = join(makeFolder(), "resources.yaml");
     const { namespace } = place;
     return async (manifests, timeoutSeconds) => {
       const placed = manifests.map((each) =>

@@ -3,8 +3,7 @@
  */
 
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join, relative } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { HOST_ARCHITECTURE } from "../../packaging/binaries.ts";
@@ -12,6 +11,7 @@ import { ROOT } from "../../packaging/checkout.ts";
 import { ImageBuilder } from "../../packaging/image-builder.ts";
 import { fillRoot } from "../kube/images/images.ts";
 import { PROGRAM_LAYOUT, USER } from "../kube/images/layout.ts";
+import { makeSuiteFolder } from "../support/temporary-folder.ts";
 import { expectNodeOnRocksDb } from "./image-node.ts";
 import { buildLocalBases, hasImageBuilder } from "./local-bases.ts";
 
@@ -30,7 +30,7 @@ function listFiles(root: string, folder: string): string[] {
 
 describe.runIf(hasImageBuilder())("the Dockerfile", () => {
   const builder = new ImageBuilder();
-  const ours = mkdtempSync(join(tmpdir(), "pika-root-"));
+  const ours = makeSuiteFolder();
   let root = "";
 
   beforeAll(() => {
@@ -42,7 +42,6 @@ describe.runIf(hasImageBuilder())("the Dockerfile", () => {
   });
   afterAll(() => {
     builder.remove();
-    rmSync(ours, { recursive: true });
   });
 
   test("gives an image that starts the program as nobody", () => {

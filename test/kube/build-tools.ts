@@ -8,12 +8,9 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { cacheFolder, hasMicromamba, installCondaProgram, MICROMAMBA_ADVICE } from "../support/conda.ts";
+import { say } from "../support/say.ts";
 import { downloadExternalSecretsCrds, EXTERNAL_SECRETS_CRDS } from "./external-secrets.ts";
 import { BINARIES, cachedPath, missingCommands, searchPath, TOOL_SETS, type ToolSet } from "./tool-cache.ts";
-
-function say(text: string): void {
-  process.stdout.write(`${text}\n`);
-}
 
 /** Builds in a temporary folder and then renames the program into place, so a concurrent or killed run leaves no partial file. */
 function buildWithGo(program: string): void {

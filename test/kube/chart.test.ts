@@ -5,19 +5,20 @@
  */
 
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { get } from "node:https";
-import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { KubeconfigCredentials } from "../../operator/kube/kubeconfig-credentials.ts";
 import { installManifest } from "../../packaging/chart.ts";
 import { CHART, hasHelm, helm, readObjects, valueFlags } from "../chart/helm.ts";
 import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
+import { makeSuiteFolder } from "../support/temporary-folder.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { ControlPlane } from "./control-plane/control-plane.ts";
 import { KubeApi, type KubeObject } from "./control-plane/kube-api.ts";
 import { hasOwnControlPlane } from "./control-plane/shared-control-plane.ts";
+import { pikaCluster } from "./ground/manifests.ts";
 import { OperatorPlace } from "./ground/operator-ground.ts";
 import { programPath } from "./tool-cache.ts";
 
@@ -58,7 +59,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
   // Run only one controller. The garbage collector would watch the custom resources, which makes the API server recompile their
   // validation rules after each CRD change.
   const plane = new ControlPlane({ hasControllers: true, controllers: "clusterrole-aggregation-controller" });
-  const folder = mkdtempSync(join(tmpdir(), "pika-chart-"));
+  const folder = makeSuiteFolder();
   const newer = join(folder, "newer");
   let api: KubeApi;
 
@@ -117,7 +118,6 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
   afterAll(async () => {
     api?.close();
     await plane.stop();
-    rmSync(folder, { recursive: true });
   });
 
   /** Each test starts without any Helm release. CRDs from earlier tests remain installed. */
@@ -188,12 +188,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
 
   test("install, upgrade and rollback work, and uninstall keeps the CRDs and their resources", async () => {
     install("pika-operator");
-    const cluster = {
-      apiVersion: "pika.io/v1alpha1",
-      kind: "PikaCluster",
-      metadata: { name: "c" },
-      spec: { nodes: {} },
-    };
+    const cluster = pikaCluster("c", { nodes: {} });
     const clusters = "/apis/pika.io/v1alpha1/namespaces/one/pikaclusters";
     await waitFor(() => api.post(clusters, cluster).then(Boolean, () => false), { what: "PikaClusters to be known" });
     upgrade(CHART, { "image.tag": "other" });

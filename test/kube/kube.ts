@@ -10,6 +10,7 @@ import { spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { cacheFolder } from "../support/conda.ts";
+import { say } from "../support/say.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { Cluster, removeLeftClusters } from "./cluster/cluster.ts";
 import { listLacks } from "./cluster/needs.ts";
@@ -33,10 +34,6 @@ function findRunning(): Running | undefined {
   if (!existsSync(note)) return undefined;
   const running = JSON.parse(readFileSync(note, "utf8")) as Running;
   return startTimeOf(running.pid) === running.startedAt ? running : undefined;
-}
-
-function say(text: string): void {
-  process.stdout.write(`${text}\n`);
 }
 
 async function up(): Promise<void> {

@@ -2,13 +2,14 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { canRun } from "../support/not-run.ts";
+import { makeSuiteFolder } from "../support/temporary-folder.ts";
 import { hasControlPlane, type SharedCluster, shareControlPlane } from "./control-plane/shared-control-plane.ts";
-import { OperatorGround } from "./ground/operator-ground.ts";
+import { pikaCluster } from "./ground/manifests.ts";
+import { OperatorGround, type OperatorPlace } from "./ground/operator-ground.ts";
 import { missingPrograms, programPath } from "./tool-cache.ts";
 
 const PAGE = readFileSync(join(import.meta.dirname, "../../docs/operations/teams.md"), "utf8");
@@ -20,10 +21,10 @@ const [setPassword = "", giveToPods = ""] = blocksOf("sh");
 const noKubectl = missingPrograms(["kubectl"]).length === 0 ? "" : "no kubectl: run make test-tools";
 
 describe.runIf(hasControlPlane() && canRun("the page for teams", noKubectl))("a team", () => {
-  const folder = mkdtempSync(join(tmpdir(), "pika-teams-"));
+  const folder = makeSuiteFolder();
   let shared: SharedCluster;
   let ground: OperatorGround;
-  let place: Awaited<ReturnType<OperatorGround["place"]>>;
+  let place: OperatorPlace;
   let ownNamespace = "";
 
   beforeAll(async () => {
@@ -37,18 +38,10 @@ describe.runIf(hasControlPlane() && canRun("the page for teams", noKubectl))("a 
       metadata: { name: ownNamespace },
     });
     await place.operator();
-    await place.apply([
-      {
-        apiVersion: "pika.io/v1alpha1",
-        kind: "PikaCluster",
-        metadata: { name: "main" },
-        spec: { nodes: { replicas: 2 } },
-      },
-    ]);
+    await place.apply([pikaCluster("main", { nodes: { replicas: 2 } })]);
   }, 120_000);
 
   afterAll(async () => {
-    rmSync(folder, { recursive: true, force: true });
     if (ownNamespace !== "") await ground.api.delete(`/api/v1/namespaces/${ownNamespace}`);
     await ground?.close();
   }, 60_000);

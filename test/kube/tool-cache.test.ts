@@ -3,12 +3,12 @@
  * in a suitable version.
  */
 
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
 import { parse } from "yaml";
 import { operatorOptions } from "../../operator/operator-options.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 import { ETCD, searchPath } from "./tool-cache.ts";
 
 const values = readFileSync(join(import.meta.dirname, "../../charts/pika-operator/values.yaml"), "utf8");
@@ -21,8 +21,7 @@ it.each([
 });
 
 it("searchPath skips programs on the PATH whose version is unsuitable, and says why", () => {
-  const root = mkdtempSync(join(tmpdir(), "pika-path-"));
-  onTestFinished(() => rmSync(root, { recursive: true }));
+  const root = makeFolder();
   const folders = ["v1.32.4-dispatcher", "v1.4.0", "v2.40.0", "broken", "v1.100.1"].map((version) => {
     const folder = join(root, version);
     mkdirSync(folder);

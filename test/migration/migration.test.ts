@@ -6,11 +6,11 @@
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { install } from "../apps/languages.ts";
-import { makeFolder } from "../support/backup/import-bench.ts";
 import { installCondaProgram } from "../support/conda.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import type { ProcessOptions } from "../support/processes/pika-process.ts";
 import { NEWER_SERVERS, programOf } from "../support/redis/field-servers.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { Application } from "./application.ts";
 import type { Place } from "./checker.ts";

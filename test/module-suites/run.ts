@@ -8,6 +8,7 @@
 import { parseArgs } from "node:util";
 import { messageOf } from "../../node/base/errors.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
+import { say } from "../support/say.ts";
 import { findSurprises } from "./expectations.ts";
 import { installSuite, runSuite, SUITES, type Suite } from "./suites.ts";
 
@@ -37,10 +38,6 @@ const { values: options, positionals: names } = parseArgs({
 const unknown = names.find((name) => !Object.hasOwn(SUITES, name));
 if (unknown !== undefined) throw new Error(`no suite ${unknown}; there are ${Object.keys(SUITES).join(", ")}`);
 const chosen = Object.entries(SUITES).filter(([name]) => names.length === 0 || names.includes(name));
-
-function say(text: string): void {
-  process.stdout.write(`${text}\n`);
-}
 
 function fail(label: string, message: string): void {
   say(`FAILED ${label}: ${message.trimEnd().replaceAll("\n", "\n    ")}`);

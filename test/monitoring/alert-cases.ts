@@ -217,16 +217,10 @@ export const CLUSTER_CASES: Readonly<Record<string, AlertCase>> = {
     { pika_node_memory_limit_bytes: steady(100) },
     { pika_node_memory_used_bytes: steady(97), pika_node_memory_limit_bytes: steady(0) },
   ),
-  PikaIndexMemoryLow: withInputs(
-    gauge("pika_node_index_bytes", 15, [69, 71]),
-    { pika_node_index_limit_bytes: steady(100), pika_node_index_recommended_memory_bytes: steady(2 ** 30) },
-    // A node of release 0.5.0 exports only `pika_node_index_bytes`, and must not fire the alert.
-    {
-      pika_node_index_bytes: steady(71),
-      pika_node_index_limit_bytes: "_",
-      pika_node_index_recommended_memory_bytes: "_",
-    },
-  ),
+  PikaIndexMemoryLow: withInputs(gauge("pika_node_index_bytes", 15, [69, 71]), {
+    pika_node_index_limit_bytes: steady(100),
+    pika_node_index_recommended_memory_bytes: steady(2 ** 30),
+  }),
 };
 
 const requests = (code: number) => `pika_operator_api_requests_total{verb="get",resource="pods",code="${code}"}`;

@@ -1,23 +1,17 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { PARTS_BY_TARGET } from "../parts/parts.ts";
 import { listTestFiles } from "../suites.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 import { NightlyRun, type RunMake } from "./nightly-run.ts";
 import { PARTS, selectParts } from "./parts.ts";
 
 const read = (path: string) => readFileSync(join(import.meta.dirname, "../..", path), "utf8");
 const DRAW = { seed: 77, length: 1 };
 
-function createFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "pika-nightly-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
-}
-
 test("a run goes on after a failure, and a resumed one repeats only what has not passed, with the same seeds", async () => {
-  const folder = createFolder();
+  const folder = makeFolder();
   const calls: string[] = [];
   const make =
     (failing: string, interrupted: string): RunMake =>
@@ -44,7 +38,7 @@ test("a run goes on after a failure, and a resumed one repeats only what has not
 test("a group selects its parts, and a wrong name or a missing run is refused", () => {
   expect(selectParts(["apps"])).toEqual(["apps-asynchronous", "apps-consistent", "apps-modules"]);
   expect(() => selectParts(["app"])).toThrow("PARTS names app, but the parts are swarm,");
-  expect(() => NightlyRun.resume(createFolder())).toThrow("no run to resume");
+  expect(() => NightlyRun.resume(makeFolder())).toThrow("no run to resume");
 });
 
 test("each part is a target of make, and a part of that target", () => {

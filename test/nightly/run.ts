@@ -6,6 +6,7 @@ import { once } from "node:events";
 import { closeSync, openSync } from "node:fs";
 import { join } from "node:path";
 import { seedOr } from "../support/random-budget.ts";
+import { say } from "../support/say.ts";
 import { NightlyRun, type PartResult } from "./nightly-run.ts";
 import { selectParts } from "./parts.ts";
 
@@ -17,10 +18,6 @@ const MAX_SEED = 2 ** 30;
 const { PARTS = "", RESUME, LENGTH, MAKEFLAGS: _flags, TEST_SEED: _seed, ...inherited } = process.env;
 const length = Number(LENGTH || 1);
 if (!(length > 0 && Number.isFinite(length))) throw new Error(`LENGTH is ${LENGTH}, and must be a number above 0`);
-
-function say(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
 
 async function make(args: readonly string[], logFile: string): Promise<PartResult> {
   say(`make ${args.join(" ")} > ${logFile}`);

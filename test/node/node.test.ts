@@ -1,5 +1,5 @@
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
-import { hostname, tmpdir } from "node:os";
+import { readFile, writeFile } from "node:fs/promises";
+import { hostname } from "node:os";
 import { join } from "node:path";
 import { Cluster, Redis } from "ioredis";
 import { afterEach, beforeEach, expect, it } from "vitest";
@@ -8,16 +8,16 @@ import { RespClient } from "../support/clients/resp-client.ts";
 import { freePort } from "../support/free-port.ts";
 import { Playground, putClusterRequest, putTableRequest, SECRET, waitForLeader } from "../support/managers/managers.ts";
 import { createWholeNode } from "../support/nodes/whole-node.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 let directory: string;
 let node: RunningNode | undefined;
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), "pika-node-"));
+beforeEach(() => {
+  directory = makeFolder();
 });
 afterEach(async () => {
   await node?.stop();
-  await rm(directory, { recursive: true, force: true });
 });
 
 async function start(values: Record<string, string> = {}): Promise<RunningNode> {
@@ -108,11 +108,10 @@ it("a node removes expired keys in the background and counts them in INFO", asyn
 it("a node whose port is in use fails with ListenFailed and releases its data directory", async () => {
   const first = await start();
   const port = String(first.clientPort);
-  const other = await mkdtemp(join(tmpdir(), "pika-node-"));
+  const other = makeFolder();
   await expect(start({ dataDir: other, port })).rejects.toMatchObject({ code: "ListenFailed" });
   const second = await start({ dataDir: other });
   await second.stop();
-  await rm(other, { recursive: true, force: true });
   await first.stop();
 });
 

@@ -1,7 +1,5 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { readOptions } from "../../node/base/options.ts";
@@ -10,6 +8,7 @@ import { etcdMemberOptions } from "../../operator/etcd-member-options.ts";
 import { runEtcdMember } from "../../operator/etcd-member-process.ts";
 import { freePort } from "../support/free-port.ts";
 import { askEtcd, etcdProgram, hasEtcd } from "../support/managers/etcd.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 describe("converting ETCD_ variables to etcd's configuration file", () => {
@@ -48,8 +47,8 @@ describe("converting ETCD_ variables to etcd's configuration file", () => {
 describe.runIf(hasEtcd())("a real etcd", () => {
   let folder: string;
   let etcd: ChildProcess | undefined;
-  beforeEach(async () => {
-    folder = await mkdtemp(join(tmpdir(), "pika-etcd-environment-"));
+  beforeEach(() => {
+    folder = makeFolder();
   });
   afterEach(async () => {
     if (etcd && etcd.exitCode === null && etcd.signalCode === null) {
@@ -57,7 +56,6 @@ describe.runIf(hasEtcd())("a real etcd", () => {
       etcd.kill("SIGKILL");
       await ended;
     }
-    await rm(folder, { recursive: true, force: true });
   });
 
   test("starts with variables of every type, and applies them", async () => {

@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { readOptions } from "../../node/base/options.ts";
@@ -8,6 +7,7 @@ import { runManager } from "../../operator/manager-process.ts";
 import { freePort } from "../support/free-port.ts";
 import { type Etcd, hasEtcd, startEtcd } from "../support/managers/etcd.ts";
 import { type CountingProxy, startCountingProxy } from "../support/network/counting-proxy.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 let directory: string;
@@ -15,13 +15,12 @@ let stopping: AbortController;
 let running: Promise<void>;
 
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "pika-manager-"));
+  directory = makeFolder();
   stopping = new AbortController();
 });
 afterEach(async () => {
   stopping.abort();
   await running;
-  rmSync(directory, { recursive: true });
 });
 
 function start(over: Readonly<Record<string, unknown>>): void {

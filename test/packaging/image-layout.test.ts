@@ -1,9 +1,9 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { run } from "../../packaging/checkout.ts";
 import { checkBinaries } from "../../packaging/image-layout.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 
 /** The start of an ELF header for each architecture. */
 const AMD64 = Buffer.from("7f454c4602010100000000000000000003003e00", "hex");
@@ -17,8 +17,7 @@ const FILES = {
 };
 
 function check(changes: Readonly<Record<string, Buffer>>): Promise<number> {
-  const folder = mkdtempSync(join(tmpdir(), "pika-layer-"));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const folder = makeFolder();
   for (const [path, bytes] of Object.entries({ ...FILES, ...changes })) {
     mkdirSync(dirname(join(folder, "root", path)), { recursive: true });
     writeFileSync(join(folder, "root", path), bytes);

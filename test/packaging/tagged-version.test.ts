@@ -1,9 +1,9 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { run } from "../../packaging/checkout.ts";
 import { readTaggedVersion } from "../../packaging/tagged-version.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 
 const CHART = "charts/pika-operator/Chart.yaml";
 const CLUSTER_CHART = "charts/pika/Chart.yaml";
@@ -16,8 +16,7 @@ const FILES = {
 };
 
 function createCheckout(changes: Readonly<Record<string, string>>, tags: readonly string[] = ["v1.2.3"]): string {
-  const root = mkdtempSync(join(tmpdir(), "pika-tagged-"));
-  onTestFinished(() => rmSync(root, { recursive: true }));
+  const root = makeFolder();
   for (const [path, text] of Object.entries({ ...FILES, ...changes })) {
     mkdirSync(dirname(join(root, path)), { recursive: true });
     writeFileSync(join(root, path), text);

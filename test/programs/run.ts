@@ -19,6 +19,7 @@ import { cpuMsOf, untilIdle } from "../bench/harness/stall-probe.ts";
 import { RespClient } from "../support/clients/resp-client.ts";
 import { canLimitMemory } from "../support/limits/memory-group.ts";
 import { describeLogs } from "../support/runner/process-logs.ts";
+import { say } from "../support/say.ts";
 import { installClient, runProgram } from "./clients.ts";
 import { FullCluster, SETTINGS, type Setting } from "./full-cluster.ts";
 import { type Entry, type Program, selectPrograms } from "./programs.ts";
@@ -47,10 +48,6 @@ const interruption = new AbortController();
 /** The report of each failure. The reports are printed again at the end, because CI keeps only the end of its output. */
 const failed: string[] = [];
 let passedCount = 0;
-
-function say(text: string): void {
-  process.stdout.write(`${text}\n`);
-}
 
 function indent(text: string): string {
   return text.trimEnd().replace(/^/gm, "    ");

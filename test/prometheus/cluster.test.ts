@@ -14,6 +14,7 @@ import { dashboardOf } from "../../operator/resources/monitoring/dashboard.ts";
 import type { RuleGroup } from "../../operator/resources/monitoring/rule-group.ts";
 import { hasHelm } from "../chart/helm.ts";
 import { hasControlPlane } from "../kube/control-plane/shared-control-plane.ts";
+import { pikaCluster, pikaResource } from "../kube/ground/manifests.ts";
 import { OperatorGround } from "../kube/ground/operator-ground.ts";
 import { DASHBOARD_FILE } from "../monitoring/chart-files.ts";
 import { chartGroups, type Dashboard, interpolate, OPERATOR_LABELS, queriesOf } from "../monitoring/installed.ts";
@@ -41,17 +42,11 @@ type Table = keyof typeof TABLES;
 const STANDBY = "mirror";
 
 function manifestOf(archiveUrl: string): string {
-  const ours = (kind: string, name: string, spec: object) => ({
-    apiVersion: "pika.io/v1alpha1",
-    kind,
-    metadata: { name },
-    spec,
-  });
   const common = { clusterRef: { name: "demo" }, passwordSecretRef: { name: "tables", key: "password" } };
   const documents = [
-    ours("PikaCluster", "demo", { nodes: { replicas: 3 }, backup: { url: archiveUrl } }),
-    ...Object.entries(TABLES).map(([name, spec]) => ours("PikaTable", name, { ...common, ...spec })),
-    ours("PikaTable", STANDBY, { ...common, replicas: 2, replicaOf: { url: archiveUrl, table: "orders" } }),
+    pikaCluster("demo", { nodes: { replicas: 3 }, backup: { url: archiveUrl } }),
+    ...Object.entries(TABLES).map(([name, spec]) => pikaResource("PikaTable", name, { ...common, ...spec })),
+    pikaResource("PikaTable", STANDBY, { ...common, replicas: 2, replicaOf: { url: archiveUrl, table: "orders" } }),
     { apiVersion: "v1", kind: "Secret", metadata: { name: "tables" }, stringData: { password: PASSWORD } },
   ];
   return documents.map((document) => JSON.stringify(document)).join("\n---\n");

@@ -3,7 +3,8 @@
  *
  * Usage: node test/releases/make-release.ts COMMIT [SET …]
  *
- * List the commit in releases.ts first. The script needs etcd (`make test-tools`), and overwrites existing files. The commit's examples, CRDs and surface.txt are always
+ * List the commit in releases.ts first. It must be release 0.7.0 or later.
+ * The script needs etcd (`make test-tools`), and overwrites existing files. The commit's examples, CRDs and surface.txt are always
  * copied. Each SET names a data set to create, and the default is all of them. The set `none` creates no data.
  */
 
@@ -46,10 +47,8 @@ interface AloneOptions {
   readonly flags?: readonly string[];
 }
 
-/** From level 6 on, the standalone node and one node of each cluster write zstd. The others keep the default, LZ4. */
-function zstdFlags(level: number): string[] {
-  return level >= 6 ? ["--compression", "zstd"] : [];
-}
+/** The standalone node and one node of each cluster write zstd. The others keep the default, LZ4. */
+const ZSTD_FLAGS = ["--compression", "zstd"];
 
 /** Runs `make` on a new cluster in its own directory, and packs the resulting directory into `file`. */
 async function keep(file: string, make: (cluster: ProcessCluster) => Promise<ReleaseContents>) {
@@ -64,27 +63,25 @@ async function keep(file: string, make: (cluster: ProcessCluster) => Promise<Rel
 /** Fills a standalone node in two runs. The first run ends with SIGTERM, and the second with the signal `end`. */
 async function fillAlone(cluster: ProcessCluster, { program, level }: Release, { end, flags = [] }: AloneOptions) {
   const withRedis = async <T>(use: (redis: Redis) => Promise<T>): Promise<T> => {
-    await cluster.startAlone({ program, flags: [...zstdFlags(level), ...flags] });
+    await cluster.startAlone({ program, flags: [...ZSTD_FLAGS, ...flags] });
     return await cluster.atAlone(use);
   };
-  if (level >= 3) cluster.setPassword("only-for-tests");
+  cluster.setPassword("only-for-tests");
   await withRedis(async (redis) => {
-    await writeFirstPart(redis, level);
-    if (level >= 5) await writeBufferedHash(redis, "first");
+    await writeFirstPart(redis);
+    await writeBufferedHash(redis, "first");
   });
   await cluster.end("SIGTERM");
   const contents = await withRedis(async (redis) => {
-    await writeSecondPart(redis, level, true);
-    if (level >= 5) await writeBufferedHash(redis, "second");
-    if (level >= 3) await writeUsers(redis, "default");
+    await writeSecondPart(redis, true);
+    await writeBufferedHash(redis, "second");
+    await writeUsers(redis, "default");
     const contents = await readAlone(redis, level);
     // Reading the contents takes long enough for a flush to the database. Repeat some edits, which leaves the values unchanged,
     // so that the binlog ends with entries that are not in the database yet.
-    if (level >= 4) await writeLevelledEdits(redis, EDITED_KEY);
-    if (level >= 5) {
-      await writeStagedPages(redis);
-      await redis.hset("medium-hash", "field 8", "changed");
-    }
+    await writeLevelledEdits(redis, EDITED_KEY);
+    await writeStagedPages(redis);
+    await redis.hset("medium-hash", "field 8", "changed");
     return contents;
   });
   await cluster.end(end);
@@ -104,7 +101,7 @@ async function fillCluster(
   const start = async () => {
     await cluster.startManager({ program, store: how.store });
     for (const name of NODES) {
-      await cluster.startNode({ name, program, flags: name === NODES[0] ? zstdFlags(level) : [] });
+      await cluster.startNode({ name, program, flags: name === NODES[0] ? ZSTD_FLAGS : [] });
     }
   };
   const writeAll = async (write: (redis: Redis, isTogether: boolean) => Promise<void>) => {
@@ -121,15 +118,13 @@ async function fillCluster(
     await cluster.ask((client) => client.putTable(name, putTableRequest(spec)));
   }
   await cluster.whenReady(NODES.length);
-  await writeAll((redis) => writeFirstPart(redis, level));
+  await writeAll((redis) => writeFirstPart(redis));
   await cluster.end("SIGTERM");
   await start();
   await cluster.whenReady(NODES.length);
-  await writeAll((redis, isTogether) => writeSecondPart(redis, level, isTogether));
-  if (level >= 3) {
-    const redis = await connectTable(cluster, "ledger");
-    await writeUsers(redis, "ledger").finally(() => redis.disconnect());
-  }
+  await writeAll((redis, isTogether) => writeSecondPart(redis, isTogether));
+  const redis = await connectTable(cluster, "ledger");
+  await writeUsers(redis, "ledger").finally(() => redis.disconnect());
   for (const [name, spec] of Object.entries(tables).filter(([, { clientRouting }]) => clientRouting)) {
     await cluster.ask((client) => client.putTable(name, { ...putTableRequest(spec), generation: 2 }));
   }

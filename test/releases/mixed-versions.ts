@@ -126,11 +126,11 @@ async function checkRollback(cluster: ProcessCluster, released: string): Promise
   await cluster.putCluster({ featureLevel: HELD_LEVEL });
   await cluster.putTable("consistent", { slots: 4, replicas: 3, consistency: "Consistent" });
   await cluster.whenReady();
-  await cluster.at("a", (redis) => writeFirstPart(redis, HELD_LEVEL));
+  await cluster.at("a", (redis) => writeFirstPart(redis));
   const withEdits = (restart: () => Promise<unknown>) => () => restart().then(() => checkLevelledEdits(cluster));
   await checkLevelledEdits(cluster, { isFirst: true });
   await load(cluster, restartsWith(cluster, PIKA).map(withEdits));
-  await cluster.at("a", (redis) => writeSecondPart(redis, HELD_LEVEL, false));
+  await cluster.at("a", (redis) => writeSecondPart(redis, false));
   const written = await readSamples();
   expect((await cluster.whenReady()).featureLevel).toBe(HELD_LEVEL);
   await load(cluster, restartsWith(cluster, released).toReversed().map(withEdits));

@@ -9,6 +9,7 @@ import { Redis } from "ioredis";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { ProcessCluster } from "../support/processes/process-cluster.ts";
 import { PIKA, run } from "../support/processes/program.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 import { unorderedKeys } from "./opened-release.ts";
 import { type ReleaseContents, readAlone, unpackSet } from "./release-set.ts";
 import { levelOf, releasePath } from "./releases.ts";
@@ -53,8 +54,7 @@ async function checkRestores(release: string): Promise<void> {
 }
 
 async function checkChanges(release: string): Promise<void> {
-  const directory = mkdtempSync(join(tmpdir(), "pika-archive-"));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = makeFolder();
   const expected = unpackSet(releasePath(release, FILE), join(directory, "archive"));
   const url = pathToFileURL(join(directory, "archive")).href;
   const { code, stdout, stderr } = await run(PIKA, ["changes", "--url", url, "--table", "orders"]);

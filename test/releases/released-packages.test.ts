@@ -1,10 +1,10 @@
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { run } from "../support/processes/program.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 import { hasSamePackages, installPackages, type PackageFiles } from "./released-packages.ts";
 
 const STORE = { version: "1.0.0", integrity: "sha512-a" };
@@ -43,8 +43,7 @@ function readVersion(modules: string, name: string): string {
 }
 
 test("concurrent processes share one installation, which is cached, and a failed one leaves nothing", async () => {
-  const directory = mkdtempSync(join(tmpdir(), "pika-packages-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = makeFolder();
   const cache = join(directory, "cache");
   const [files, other] = [makeProject(directory, "1.0.0"), makeProject(directory, "2.0.0")];
   const script = `import { installPackages } from "${new URL("released-packages.ts", import.meta.url)}";

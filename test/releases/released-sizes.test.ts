@@ -1,9 +1,8 @@
 /** Checks the size verification and the key sampling that quotas use, on the databases of releases. */
 
-import { globSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { globSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { SystemClock } from "../../node/base/clock.ts";
 import { Engine } from "../../node/engine/engine.ts";
 import { engineOptions } from "../../node/engine/engine-options.ts";
@@ -12,6 +11,7 @@ import type { StoreEntry } from "../../node/engine/store/store.ts";
 import { LevelReader } from "../../node/storage/level-reader.ts";
 import { testMemory } from "../support/limits/test-memory.ts";
 import { createDiskStore, putAll } from "../support/storage/disk-stores.ts";
+import { makeFolder } from "../support/temporary-folder.ts";
 import { unpackSet } from "./release-set.ts";
 import { releasePath } from "./releases.ts";
 
@@ -28,8 +28,7 @@ test.each([
   // This release's stored size still includes a collection that was deleted just before the node stopped.
   ["40b0731", 46_260],
 ] as const)("the data of %s", async (release, driftBytes) => {
-  const directory = mkdtempSync(join(tmpdir(), "pika-released-"));
-  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+  const directory = makeFolder();
   unpackSet(releasePath(release, "alone-stopped.tar.br"), directory);
   const released = await LevelReader.open(dirname(globSync(join(directory, "**/CURRENT"))[0] as string), () => {});
   const iterator = released.iterate(ALL);

@@ -1,6 +1,6 @@
 /**
  * Creates the sample backup archive of a release. Its base copies hold the first part of the sample data, and its log holds the
- * second. The named backup `first` lies between the two parts. From feature level 4 on, this also creates a sample standby, which
+ * second. The named backup `first` lies between the two parts. This also creates a sample standby, which
  * is stopped at that backup.
  */
 
@@ -73,8 +73,7 @@ async function fill(cluster: LocalClusterProcess, level: number, standbyFile: st
       const redis = new Redis({ port: cluster.clientPort(0), host: "127.0.0.1", username, password: "any" });
       try {
         await write(redis);
-        if (level >= 5 && username === "ledger")
-          await writeBufferedHash(redis, moment === "first" ? "first" : "second");
+        if (username === "ledger") await writeBufferedHash(redis, moment === "first" ? "first" : "second");
         tables[`${username} ${moment}`] = await readTable(redis, level);
         libraries[`${username} ${moment}`] = await readLibraries(redis, level);
       } finally {
@@ -82,12 +81,12 @@ async function fill(cluster: LocalClusterProcess, level: number, standbyFile: st
       }
     }
   };
-  await writeAll("first", (redis) => writeFirstPart(redis, level));
+  await writeAll("first", (redis) => writeFirstPart(redis));
   check(await cluster.apply(cluster.write("sample.yaml", manifest(level, `backup: {url: "${cluster.archiveUrl}"}`))));
   await cluster.restorable(Date.now());
   check(await cluster.pika("backup", "create", "first", "--wait"));
-  if (level >= 4) await makeStandby(cluster, level, standbyFile);
-  await writeAll("latest", (redis) => writeSecondPart(redis, level, true));
+  await makeStandby(cluster, level, standbyFile);
+  await writeAll("latest", (redis) => writeSecondPart(redis, true));
   await cluster.restorable(Date.now());
   return { tables, libraries };
 }

@@ -1,4 +1,4 @@
-/** Writes the two parts of the sample data, limited to the features that a given feature level supports. */
+/** Writes the two parts of the sample data. */
 
 import type { Redis } from "ioredis";
 import { writeFirst, writeSecond } from "./sample-data.ts";
@@ -9,24 +9,24 @@ import { writeFirstAtLevelSix, writeSecondAtLevelSix } from "./sample-level-six.
 import { writeFirstAtLevelThree, writeSecondAtLevelThree } from "./sample-level-three.ts";
 import { writeAcrossSlots, writeFirstAtLevelTwo, writeSecondAtLevelTwo } from "./sample-level-two.ts";
 
-export async function writeFirstPart(redis: Redis, level: number): Promise<void> {
+export async function writeFirstPart(redis: Redis): Promise<void> {
   await writeFirst(redis);
-  if (level >= 2) await writeFirstAtLevelTwo(redis);
-  if (level >= 3) await writeFirstAtLevelThree(redis);
-  if (level >= 4) await writeFirstAtLevelFour(redis);
-  if (level >= 5) await writeFirstAtLevelFive(redis);
-  if (level >= 6) await writeFirstAtLevelSix(redis);
-  if (level >= 7) await writeFirstAtLevelSeven(redis);
+  await writeFirstAtLevelTwo(redis);
+  await writeFirstAtLevelThree(redis);
+  await writeFirstAtLevelFour(redis);
+  await writeFirstAtLevelFive(redis);
+  await writeFirstAtLevelSix(redis);
+  await writeFirstAtLevelSeven(redis);
 }
 
-export async function writeSecondPart(redis: Redis, level: number, hasOneLeader: boolean): Promise<void> {
+export async function writeSecondPart(redis: Redis, hasOneLeader: boolean): Promise<void> {
   await writeSecond(redis);
-  if (level >= 2) await writeSecondAtLevelTwo(redis);
-  if (level >= 2 && hasOneLeader) await writeAcrossSlots(redis);
-  if (level >= 3) await writeSecondAtLevelThree(redis);
-  if (level >= 5) await writeSecondAtLevelFive(redis);
-  if (level >= 5 && hasOneLeader) await writeStagedPages(redis);
-  if (level >= 6) await writeSecondAtLevelSix(redis);
-  if (level >= 7) await writeSecondAtLevelSeven(redis);
-  if (level >= 4) await writeSecondAtLevelFour(redis);
+  await writeSecondAtLevelTwo(redis);
+  if (hasOneLeader) await writeAcrossSlots(redis);
+  await writeSecondAtLevelThree(redis);
+  await writeSecondAtLevelFive(redis);
+  if (hasOneLeader) await writeStagedPages(redis);
+  await writeSecondAtLevelSix(redis);
+  await writeSecondAtLevelSeven(redis);
+  await writeSecondAtLevelFour(redis);
 }

@@ -8,9 +8,10 @@
  *   KILL_SWEEP_VERBOSE=1   prints each phase
  */
 
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { hasControlPlane } from "../kube/control-plane/shared-control-plane.ts";
-import { OperatorGround } from "../kube/ground/operator-ground.ts";
+import { useLastingGround } from "../kube/ground/ground-hooks.ts";
+import type { OperatorGround } from "../kube/ground/operator-ground.ts";
 import { comesByChance, type Death, dealDeaths, deathsAt } from "./deaths.ts";
 import { type PhaseRecord, recordScenario, runWithDeaths } from "./run.ts";
 import { LIFE, type Phase, type Scenario, SEQUELS } from "./scenarios.ts";
@@ -121,12 +122,8 @@ function faultsOf(unsent: Sweep["unsent"], second: readonly PhaseRecord[]): stri
 }
 
 describe.runIf(hasControlPlane())("an operator that is killed at each write", () => {
-  let ground: OperatorGround;
+  const ground = useLastingGround();
   let swept: Promise<Sweep> | undefined;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterAll(() => ground?.close(), 60_000);
 
   test.for(SCENARIOS)("completes the scenario: $name", { timeout: TIMEOUT_MS }, async (scenario, { task }) => {
     swept ??= new Sweep(ground).run(SCENARIOS.filter((_, index) => task.suite?.tasks[index]?.mode !== "skip"));

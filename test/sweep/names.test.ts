@@ -3,27 +3,25 @@
  * cluster that is recreated while the old one is being deleted, and a namespace that is deleted during a cluster's creation.
  */
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { KubeObject } from "../kube/control-plane/kube-api.ts";
 import { hasControlPlane } from "../kube/control-plane/shared-control-plane.ts";
-import { conditionOf, type Manifest, OperatorGround, type OperatorPlace } from "../kube/ground/operator-ground.ts";
+import { useGround } from "../kube/ground/ground-hooks.ts";
+import { pikaCluster, pikaTable } from "../kube/ground/manifests.ts";
+import { conditionOf, type Manifest, type OperatorPlace } from "../kube/ground/operator-ground.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const API = "pika.io/v1alpha1";
 const GONE_MS = 90_000;
 
-const cluster = (spec: object = {}): Manifest => ({
-  apiVersion: API,
-  kind: "PikaCluster",
-  metadata: { name: "demo" },
-  spec: { nodes: { replicas: 2 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } }, ...spec },
-});
-const table: Manifest = {
-  apiVersion: API,
-  kind: "PikaTable",
-  metadata: { name: "default" },
-  spec: { clusterRef: { name: "demo" }, slots: 4, deletionPolicy: "Delete" },
-};
+const cluster = (spec: object = {}): Manifest =>
+  pikaCluster("demo", {
+    nodes: { replicas: 2 },
+    manager: { replicas: 1 },
+    etcd: { managed: { replicas: 1 } },
+    ...spec,
+  });
+const table: Manifest = pikaTable("default", { slots: 4, deletionPolicy: "Delete" });
 
 interface Foreign extends KubeObject {
   readonly kind: string;
@@ -57,12 +55,7 @@ const FOREIGN: readonly (readonly [apiVersion: string, kind: string, plural: str
   ];
 
 describe.runIf(hasControlPlane())("name collisions and deletions", () => {
-  let ground: OperatorGround;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
+  const ground = useGround();
 
   const uidOf = async (place: OperatorPlace): Promise<string> =>
     (await place.custom("pikaclusters", "demo")).metadata.uid;

@@ -3,31 +3,25 @@
  * reinstalled in another namespace, and an operator that starts with stale lists.
  */
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { ManagerPort } from "../../operator/controllers/manager-port.ts";
 import type { KubeObject } from "../kube/control-plane/kube-api.ts";
 import { hasControlPlane } from "../kube/control-plane/shared-control-plane.ts";
 import { Deception } from "../kube/ground/deceived-operator.ts";
+import { KINDS } from "../kube/ground/end-state.ts";
 import { GROWING_CLASS } from "../kube/ground/fake-volumes.ts";
-import { conditionOf, type Manifest, OperatorGround, type OperatorPlace } from "../kube/ground/operator-ground.ts";
+import { useGround } from "../kube/ground/ground-hooks.ts";
+import { pikaCluster, pikaTable } from "../kube/ground/manifests.ts";
+import { conditionOf, type Manifest, type OperatorPlace } from "../kube/ground/operator-ground.ts";
 import { untilRest } from "../kube/ground/rest.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const API = "pika.io/v1alpha1";
 const LONG_MS = 60_000;
 
-const cluster = (nodes: number): Manifest => ({
-  apiVersion: API,
-  kind: "PikaCluster",
-  metadata: { name: "demo" },
-  spec: { nodes: { replicas: nodes }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } },
-});
-const table: Manifest = {
-  apiVersion: API,
-  kind: "PikaTable",
-  metadata: { name: "default" },
-  spec: { clusterRef: { name: "demo" }, slots: 4 },
-};
+const cluster = (nodes: number): Manifest =>
+  pikaCluster("demo", { nodes: { replicas: nodes }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } });
+const table: Manifest = pikaTable("default", { slots: 4 });
 
 interface Pod extends KubeObject {
   readonly spec: { readonly containers: readonly { readonly image: string }[] };
@@ -69,12 +63,7 @@ function noteCalls(reported: string[]): (port: ManagerPort) => ManagerPort {
 }
 
 describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
-  let ground: OperatorGround;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
+  const ground = useGround();
 
   const nodesOf = async (place: OperatorPlace): Promise<readonly Pod[]> => {
     const pods = await place.list<Pod>("v1", "pods");
@@ -243,24 +232,11 @@ describe.runIf(hasControlPlane())("concurrent and stale operators", () => {
   describe("an operator that starts with stale lists", () => {
     /** Returns the current response to each list request that an operator makes in the namespace, by path. */
     const lists = async (place: OperatorPlace): Promise<ReadonlyMap<string, string>> => {
-      const kinds = [
-        [API, "pikaclusters"],
-        [API, "pikatables"],
-        ["apps/v1", "statefulsets"],
-        ["policy/v1", "poddisruptionbudgets"],
-        ["networking.k8s.io/v1", "networkpolicies"],
-        ["v1", "services"],
-        ["v1", "serviceaccounts"],
-        ["v1", "configmaps"],
-        ["v1", "secrets"],
-        ["v1", "persistentvolumeclaims"],
-        ["v1", "pods"],
-      ] as const;
-      const read = async ([apiVersion, plural]: (typeof kinds)[number]) => {
+      const read = async ([apiVersion, plural]: (typeof KINDS)[number]) => {
         const path = place.path(apiVersion, plural);
         return [path, JSON.stringify(await place.api.get(`${path}?labelSelector=${selectorOf(plural)}`))] as const;
       };
-      return new Map(await Promise.all(kinds.map(read)));
+      return new Map(await Promise.all(KINDS.map(read)));
     };
     const selectorOf = (plural: string) => (plural.startsWith("pika") ? "" : "pika.io/cluster");
     const startWith = async (place: OperatorPlace, old: ReadonlyMap<string, string>) => {

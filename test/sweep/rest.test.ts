@@ -3,12 +3,12 @@
  * In the other, its clock runs fast, so that all its periodic work comes due: controller resyncs and full lists.
  */
 
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { API_TIMEOUT_MS } from "../../operator/kube/kube-client.ts";
 import { RECONCILE_TIMEOUT_MS } from "../../operator/runtime/controller.ts";
 import { hasControlPlane } from "../kube/control-plane/shared-control-plane.ts";
-import { OperatorGround } from "../kube/ground/operator-ground.ts";
+import { useLastingGround } from "../kube/ground/ground-hooks.ts";
 import { HastyClock } from "../support/clocks/hasty-clock.ts";
 import { restingPlace } from "./resting-place.ts";
 
@@ -24,11 +24,7 @@ const HASTE = 20;
 const SPARED_MS = [API_TIMEOUT_MS, RECONCILE_TIMEOUT_MS];
 
 describe.runIf(hasControlPlane())("over several idle minutes, the operator", () => {
-  let ground: OperatorGround;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterAll(() => ground?.close(), 60_000);
+  const ground = useLastingGround();
 
   // Both cases mostly wait, so they run concurrently.
   test.concurrent.each([

@@ -4,31 +4,24 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import { Deception } from "../kube/ground/deceived-operator.ts";
+import { pikaCluster, pikaTable } from "../kube/ground/manifests.ts";
 import type { Manifest, OperatorGround, OperatorPlace, RunningOperator } from "../kube/ground/operator-ground.ts";
 import { untilRest } from "../kube/ground/rest.ts";
 import { sumOf } from "../kube/runtime/operator-runtimes.ts";
 import { waitFor } from "../support/wait-for.ts";
 
-const API = "pika.io/v1alpha1";
 const WAIT_MS = 120_000;
 
 function manifests(): Manifest[] {
-  const of = (kind: string, name: string, spec: object): Manifest => ({
-    apiVersion: API,
-    kind,
-    metadata: { name },
-    spec,
-  });
-  const table = (name: string, spec: object) =>
-    of("PikaTable", name, { clusterRef: { name: "demo" }, slots: 4, ...spec });
+  const table = (name: string, spec: object) => pikaTable(name, { slots: 4, ...spec });
   const nodes = { replicas: 2, zones: [{ name: "a" }, { name: "b" }] };
   return [
-    of("PikaCluster", "demo", { nodes, deletionPolicy: "Delete" }),
+    pikaCluster("demo", { nodes, deletionPolicy: "Delete" }),
     table("default", { deletionPolicy: "Delete" }),
     table("locked", { passwordSecretRef: { name: "password", key: "k" } }),
     table("wide", { replicas: 5 }),
     table("lonely", { clusterRef: { name: "nobody" } }),
-    of("PikaCluster", "refused", { nodes: {}, featureLevel: "9" }),
+    pikaCluster("refused", { nodes: {}, featureLevel: "9" }),
   ];
 }
 

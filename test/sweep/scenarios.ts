@@ -4,6 +4,7 @@
  */
 
 import { GROWING_CLASS } from "../kube/ground/fake-volumes.ts";
+import { pikaCluster, pikaTable, replacing } from "../kube/ground/manifests.ts";
 import { conditionOf, type Manifest, type OperatorPlace } from "../kube/ground/operator-ground.ts";
 
 /** Something that a phase may destroy: the cluster id, all Secrets, all volumes, or one volume by its name. */
@@ -32,25 +33,15 @@ const API = "pika.io/v1alpha1";
 
 function cluster(etcdMembers = 1): Manifest {
   const storage = { storageClassName: GROWING_CLASS };
-  return {
-    apiVersion: API,
-    kind: "PikaCluster",
-    metadata: { name: "demo" },
-    spec: {
-      nodes: { replicas: 1, storage },
-      manager: { replicas: 1 },
-      etcd: { managed: { replicas: etcdMembers, storage } },
-    },
-  };
+  return pikaCluster("demo", {
+    nodes: { replicas: 1, storage },
+    manager: { replicas: 1 },
+    etcd: { managed: { replicas: etcdMembers, storage } },
+  });
 }
 
 function table(name: string, spec: object = {}): Manifest {
-  return {
-    apiVersion: API,
-    kind: "PikaTable",
-    metadata: { name },
-    spec: { clusterRef: { name: "demo" }, slots: 4, replicas: 1, deletionPolicy: "Delete", ...spec },
-  };
+  return pikaTable(name, { slots: 4, replicas: 1, deletionPolicy: "Delete", ...spec });
 }
 
 async function isReady(place: OperatorPlace, plural: "pikaclusters" | "pikatables", name: string): Promise<boolean> {
@@ -212,10 +203,6 @@ export const SEQUELS: readonly Scenario[] = [
   },
   { name: "tables", phases: TABLES },
 ];
-
-function replacing(storageClassName: string, size: string): object {
-  return { storage: { storageClassName, size, replaceWith: { storageClassName, size } } };
-}
 
 const NEW_CLASS = `${GROWING_CLASS}-fast`;
 

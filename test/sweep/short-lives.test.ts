@@ -3,40 +3,25 @@
  * Each operator is cut off from the API server either after the response to that write, or right before the write is sent.
  */
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { KubeObject } from "../kube/control-plane/kube-api.ts";
 import { hasControlPlane } from "../kube/control-plane/shared-control-plane.ts";
-import { conditionOf, type Manifest, OperatorGround } from "../kube/ground/operator-ground.ts";
+import { useGround } from "../kube/ground/ground-hooks.ts";
+import { pikaCluster, pikaTable, SMALL } from "../kube/ground/manifests.ts";
+import { conditionOf, type Manifest, type OperatorPlace } from "../kube/ground/operator-ground.ts";
 import { ShortLife } from "../kube/ground/short-life.ts";
 import { waitFor } from "../support/wait-for.ts";
-
-type Place = Awaited<ReturnType<OperatorGround["place"]>>;
 
 /** If the cluster is not ready after this many operators, they are assumed to be stuck in a loop. */
 const MAX_LIVES = 150;
 
-const cluster: Manifest = {
-  apiVersion: "pika.io/v1alpha1",
-  kind: "PikaCluster",
-  metadata: { name: "demo" },
-  spec: { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } },
-};
-const table: Manifest = {
-  apiVersion: "pika.io/v1alpha1",
-  kind: "PikaTable",
-  metadata: { name: "default" },
-  spec: { clusterRef: { name: "demo" }, slots: 4, deletionPolicy: "Delete" },
-};
+const cluster: Manifest = pikaCluster("demo", SMALL);
+const table: Manifest = pikaTable("default", { slots: 4, deletionPolicy: "Delete" });
 
 describe.runIf(hasControlPlane())("operators that are killed at each write", () => {
-  let ground: OperatorGround;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
+  const ground = useGround();
 
-  const isDone = async (place: Place): Promise<boolean> => {
+  const isDone = async (place: OperatorPlace): Promise<boolean> => {
     const objects = await Promise.all([place.custom("pikaclusters", "demo"), place.custom("pikatables", "default")]);
     return objects.every((object) => {
       const isPresent = object.status?.observedGeneration === object.metadata.generation;
@@ -44,7 +29,7 @@ describe.runIf(hasControlPlane())("operators that are killed at each write", () 
     });
   };
   /** Runs one short-lived operator after another until the cluster and the table are ready. Returns the number of operators. */
-  const runLives = async (place: Place): Promise<number> => {
+  const runLives = async (place: OperatorPlace): Promise<number> => {
     for (let count = 1; count <= MAX_LIVES; count++) {
       // Every fourth operator crashes before its write, so that write is never sent.
       const life = new ShortLife(count % 4 === 0);
@@ -55,7 +40,7 @@ describe.runIf(hasControlPlane())("operators that are killed at each write", () 
     }
     throw new Error(`not ready after ${MAX_LIVES} operators`);
   };
-  const secretsOf = async (place: Place): Promise<unknown> => {
+  const secretsOf = async (place: OperatorPlace): Promise<unknown> => {
     const secrets = await place.list<KubeObject & { readonly data?: unknown }>("v1", "secrets");
     return secrets.map(({ metadata, data }) => [metadata.uid, data]);
   };

@@ -3,9 +3,9 @@
  * Each phase must end in the same state as without crashes. `make test-long PART=kill-sweep` runs this test.
  */
 
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { hasControlPlane } from "../kube/control-plane/shared-control-plane.ts";
-import { OperatorGround } from "../kube/ground/operator-ground.ts";
+import { useLastingGround } from "../kube/ground/ground-hooks.ts";
 import { deathsAt } from "./deaths.ts";
 import { type PhaseRecord, recordScenario, runWithDeaths } from "./run.ts";
 import { REPLACEMENT } from "./scenarios.ts";
@@ -13,13 +13,11 @@ import { REPLACEMENT } from "./scenarios.ts";
 const TIMEOUT_MS = 20 * 60_000;
 
 describe.runIf(hasControlPlane())("a replacement of volumes", () => {
-  let ground: OperatorGround;
+  const ground = useLastingGround();
   let records: readonly PhaseRecord[];
   beforeAll(async () => {
-    ground = await OperatorGround.open();
     records = await recordScenario(ground, REPLACEMENT);
   }, TIMEOUT_MS);
-  afterAll(() => ground?.close(), 60_000);
 
   test.concurrent.for(["before", "after"])(
     "reaches the same final state if the operator is killed %s each of its API writes",

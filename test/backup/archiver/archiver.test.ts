@@ -7,23 +7,15 @@ import { readTable } from "../../../backup/archive/documents.ts";
 import { baseDoneKey, basesFolder, namedBackupKey, settingsFolder, tableKey } from "../../../backup/archive/names.ts";
 import { unpackPart } from "../../../backup/archive/objects.ts";
 import { describeSource } from "../../../backup/standby/source/find-source.ts";
-import { OperatingError } from "../../../node/base/errors.ts";
 import { isIndexKind } from "../../../node/engine/format/key-codec.ts";
 import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { ArchiverWorld, DAY_MS, FOLDER, ORDERS, SLOTS } from "../../support/backup/archiver-world.ts";
 import { awaitRetention } from "../../support/backup/await-retention.ts";
+import { failStore, startWorld } from "../../support/backup/started-archiver.ts";
 import { budget } from "../../support/random-budget.ts";
 import { CLUSTER } from "../../support/topology-arbitrary.ts";
 
 const HOUR_MS = 3_600_000;
-
-async function startWorld(options?: Parameters<ArchiverWorld["startArchiver"]>[0]) {
-  const world = await ArchiverWorld.create();
-  await world.write(20);
-  const running = world.startArchiver(options);
-  await world.archived();
-  return { world, running };
-}
 
 function countKeys(world: ArchiverWorld, prefix: string, suffix = ""): number {
   return [...world.store.objects.keys()].filter((key) => key.startsWith(prefix) && key.endsWith(suffix)).length;
@@ -35,15 +27,6 @@ async function expectPresentRestorable(world: ArchiverWorld): Promise<void> {
   const nowMs = await world.write();
   await world.archived();
   expect(await world.restore(nowMs)).toEqual(await world.current());
-}
-
-function failStore(world: ArchiverWorld): () => void {
-  world.store.before = () => {
-    throw new OperatingError("StoreUnavailable", "the store answers 503");
-  };
-  return () => {
-    world.store.before = () => undefined;
-  };
 }
 
 test("the archive can be restored to the exact millisecond of each write, and to the millisecond before", async () => {

@@ -13,20 +13,13 @@ import { present } from "../../../node/base/assert.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { ArchiverWorld, DAY_MS, FOLDER, ORDERS } from "../../support/backup/archiver-world.ts";
+import { failStore, startWorld } from "../../support/backup/started-archiver.ts";
 import { budget } from "../../support/random-budget.ts";
 import { CLUSTER } from "../../support/topology-arbitrary.ts";
 
 const HOUR_MS = 3_600_000;
 const REQUEST = { id: "1", name: "x", isHeld: true };
 const KEY = namedBackupKey(CLUSTER, REQUEST.name);
-
-async function startWorld(options?: Parameters<ArchiverWorld["startArchiver"]>[0]) {
-  const world = await ArchiverWorld.create();
-  await world.write(20);
-  const running = world.startArchiver(options);
-  await world.archived();
-  return { world, running };
-}
 
 /** Requests a named backup as the manager does. Returns the log positions that the backup must restore. */
 async function request(world: ArchiverWorld) {
@@ -74,15 +67,6 @@ async function expectLost(world: ArchiverWorld, cause: string): Promise<void> {
   const problem = { reason: "MomentLost", message: expect.stringContaining(cause) };
   expect(await finish(world)).toMatchObject({ state: "failed", problem });
   expect(world.store.objects.has(KEY)).toBe(false);
-}
-
-function failStore(world: ArchiverWorld): () => void {
-  world.store.before = () => {
-    throw new OperatingError("StoreUnavailable", "the store answers 503");
-  };
-  return () => {
-    world.store.before = () => undefined;
-  };
 }
 
 describe("a named backup with recorded log positions", () => {

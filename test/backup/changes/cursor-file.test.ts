@@ -1,13 +1,13 @@
 /** The file of `pika changes --cursor-file`. */
 
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { CURSOR_FORMAT, cursorSchema } from "../../../backup/changes/core/cursor.ts";
 import { readCursorFile, writeCursorFile } from "../../../backup/changes/cursor-file.ts";
+import { makeSuiteFolder } from "../../support/temporary-folder.ts";
 
-const directory = mkdtempSync(join(tmpdir(), "pika-cursor-"));
+const directory = makeSuiteFolder();
 const cursor = cursorSchema.parse({
   format: CURSOR_FORMAT,
   clusterId: "c".repeat(32),
@@ -19,8 +19,6 @@ const cursor = cursorSchema.parse({
   archivers: {},
   slots: [null],
 });
-
-afterAll(() => rmSync(directory, { recursive: true }));
 
 test("readCursorFile returns the saved cursor, or undefined if the file does not exist", () => {
   const path = join(directory, "saved");

@@ -1,9 +1,8 @@
 /** `pika backup list` and `pika backup verify` on an archive in a directory. */
 
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { listBackups } from "../../../backup/cli/list-backups.ts";
 import { verifyBackups } from "../../../backup/cli/verify-backups.ts";
 import type { TableBackup } from "../../../node/meta/api/backup-api.ts";
@@ -12,6 +11,7 @@ import type { VerifyQuery } from "../../../operator/cli/backup/backup-verbs.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import { ModelArchive } from "../../support/backup/model-archive.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 /**
  * Runs a CLI command on a copy of the archive in a temporary directory.
@@ -22,8 +22,7 @@ async function runVerb(
   archive: ModelArchive,
   { promised, ...query }: Partial<VerifyQuery> & { promised?: TableBackup[] } = {},
 ) {
-  const directory = mkdtempSync(join(tmpdir(), "pika-verbs-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = makeFolder();
   for (const [key, bytes] of archive.store.objects) {
     mkdirSync(dirname(join(directory, key)), { recursive: true });
     writeFileSync(join(directory, key), bytes);

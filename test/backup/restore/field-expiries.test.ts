@@ -1,7 +1,7 @@
 /** Tests that a restore keeps the expiries of hash fields, from a base copy or the log, for hashes sent whole or in pieces. */
 
-import { expect, onTestFinished, test } from "vitest";
-import { RestoreBench } from "../../support/backup/restore-bench.ts";
+import { expect, test } from "vitest";
+import { startBench } from "../../support/backup/restore-bench.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const FAR_MS = 4_000_000_000_000;
@@ -9,8 +9,7 @@ const VALUES = { small: "v", large: "v".repeat(4000) };
 const FIELDS = Array.from({ length: 300 }, (_, i) => `f${i}`);
 
 test("a restore keeps the expiries of hash fields, and omits the fields that have expired since the backup", async () => {
-  const bench = await RestoreBench.start();
-  onTestFinished(() => bench.stop());
+  const bench = await startBench();
   const { source, client } = bench;
   await source.client.askAll([["DEBUG", "SET-ACTIVE-EXPIRE", 0]]);
   for (const [key, value] of Object.entries(VALUES)) {

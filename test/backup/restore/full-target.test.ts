@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import { Quotas } from "../../../node/quota/quotas.ts";
-import { RestoreBench } from "../../support/backup/restore-bench.ts";
+import { RestoreBench, startBench } from "../../support/backup/restore-bench.ts";
 
 test("a restore into a table with an eviction policy stops at the quota, and warns if the table ends up nearly full", async () => {
   const bench = await RestoreBench.start();
@@ -43,8 +43,7 @@ test("a restore into a table with an eviction policy stops at the quota, and war
 });
 
 test("a restore succeeds even if the target table allows only 2 connections", async () => {
-  const bench = await RestoreBench.start();
-  onTestFinished(() => bench.stop());
+  const bench = await startBench();
   const table = bench.target.calls.tables.default;
   table.maxConnections = 2;
   bench.target.server.restoreGate.useManagers(async ({ action }) => {

@@ -2,10 +2,10 @@
 
 import { copyFileSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { JOURNAL_KEY } from "../../../backup/restore/journal.ts";
 import { markMoment } from "../../support/backup/archived-node.ts";
-import { failureOf, RestoreBench } from "../../support/backup/restore-bench.ts";
+import { failureOf, type RestoreBench, startBench } from "../../support/backup/restore-bench.ts";
 import { readTable } from "../../support/clients/common-calls.ts";
 import { freePort } from "../../support/free-port.ts";
 import { canMount, SmallDisk } from "../../support/limits/small-disk.ts";
@@ -21,7 +21,7 @@ let expected: unknown;
 let sealedMs: number;
 
 beforeEach(async () => {
-  bench = await RestoreBench.start();
+  bench = await startBench();
   const { source } = bench;
   await source.client.askAll([...KEYS.map((key) => ["SET", key, key]), ["RPUSH", LAST, 1, 2]]);
   await source.copy();
@@ -32,8 +32,6 @@ beforeEach(async () => {
   sealedMs = await source.seal();
   expected = await readTable(source.client);
 });
-
-afterEach(() => bench.stop());
 
 /** Delays the restore's write of the key LAST until `until` resolves. Returns once the journal shows three finished slots. */
 async function holdLastSlot(until: Promise<unknown>): Promise<void> {

@@ -1,10 +1,10 @@
 /** Tests a partial restore into a table that clients are using: lost replies, late commands, large values, users and quotas. */
 
-import { afterEach, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import { Quotas } from "../../../node/quota/quotas.ts";
-import { failureOf, RestoreBench } from "../../support/backup/restore-bench.ts";
+import { failureOf, type RestoreBench, startBench } from "../../support/backup/restore-bench.ts";
 import { readTable } from "../../support/clients/common-calls.ts";
 import type { Command } from "../../support/clients/resp-client.ts";
 import { startThreeNodes } from "../../support/nodes/server-harness.ts";
@@ -23,10 +23,8 @@ const SMALL: readonly Command[] = [
 
 let bench: RestoreBench;
 
-afterEach(() => bench.stop());
-
 async function start(commands: readonly Command[], targetSplitKeys?: string[]): Promise<void> {
-  bench = await RestoreBench.start({ sourceSlots: 1, ...(targetSplitKeys && { targetSplitKeys }) });
+  bench = await startBench({ sourceSlots: 1, ...(targetSplitKeys && { targetSplitKeys }) });
   await bench.source.client.askAll(commands);
   await bench.source.copy();
   await bench.source.seal();
@@ -185,7 +183,6 @@ test("a partial restore by an ACL user restores only the keys that the user's ke
     ],
   ]);
   const cluster = await startThreeNodes();
-  onTestFinished(() => cluster.stop());
   const restore = (rules: string) => {
     cluster.setRules("app", rules);
     return failureOf(

@@ -2,12 +2,12 @@
 
 import { randomBytes } from "node:crypto";
 import { readdirSync } from "node:fs";
-import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { ArchiveReader } from "../../../backup/restore/archive-reader.ts";
 import { Prng } from "../../../node/base/prng.ts";
 import { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import { markMoment } from "../../support/backup/archived-node.ts";
-import { type BenchShapes, failureOf, RestoreBench } from "../../support/backup/restore-bench.ts";
+import { type BenchShapes, failureOf, type RestoreBench, startBench } from "../../support/backup/restore-bench.ts";
 import { readTable } from "../../support/clients/common-calls.ts";
 import type { Command } from "../../support/clients/resp-client.ts";
 import { drawValue } from "../../support/commands/random-values.ts";
@@ -18,8 +18,6 @@ const FAR_MS = 4_000_000_000_000;
 const times = <Item>(count: number, make: (index: number) => Item) => Array.from({ length: count }, (_, i) => make(i));
 
 let bench: RestoreBench;
-
-afterEach(() => bench.stop());
 
 async function archive(base: readonly Command[], log: readonly Command[] = []): Promise<void> {
   await bench.source.client.askAll(base);
@@ -44,7 +42,7 @@ test.each(seeds({ first: 1, count: 2 }))(
   "a partial restore restores exactly the selected keys, as of the requested time (seed %i)",
   async (seed) => {
     const random = new Prng(seed);
-    bench = await RestoreBench.start(SHAPES[seed % SHAPES.length]);
+    bench = await startBench(SHAPES[seed % SHAPES.length]);
     const { source, client } = bench;
     const anyKey = () => `k${random.nextBelow(30)}`;
     for (const database of [2, 1, 0]) {
@@ -83,7 +81,7 @@ test.each(seeds({ first: 1, count: 2 }))(
 );
 
 test("a partial restore keeps existing keys unless --replace is given, and a dry run predicts the result", async () => {
-  bench = await RestoreBench.start({ sourceSlots: 1 });
+  bench = await startBench({ sourceSlots: 1 });
   await archive([["MSET", "a1", "old", "a2", "old", "b", "old"]]);
   const { client } = bench.source;
   await client.askAll([["MULTI"], ["SET", "a3", "old", "PX", 5], ["PEXPIRETIME", "a3"]]);
@@ -115,7 +113,7 @@ test("a partial restore keeps existing keys unless --replace is given, and a dry
 });
 
 test("a partial restore fails if its selection matches no key, or if its options conflict", async () => {
-  bench = await RestoreBench.start();
+  bench = await startBench();
   await archive([["MSET", "a", "1", "gone", "1"]], [["DEL", "gone"]]);
   for (const [options, error] of [
     [{ match: ["a", "gone"] }, /^2 NoMatchingKeys: the table had no key that matches "gone" at 2/],
@@ -129,7 +127,7 @@ test("a partial restore fails if its selection matches no key, or if its options
 });
 
 test("a failed partial restore prints the absolute --time to retry with, so that the retry restores the same moment", async () => {
-  bench = await RestoreBench.start();
+  bench = await startBench();
   await archive([["SET", "a", "1"]]);
   bench.filter = (text) => (text.includes("EXISTS") ? undefined : text);
   expect(await failureOf(bench.restore({ match: ["a"], patience: 0 }))).toMatch(/^1 GaveUp/);
@@ -138,7 +136,7 @@ test("a failed partial restore prints the absolute --time to retry with, so that
 });
 
 test("a restore of one key reads only a few base copy parts, and replays the log only if that key needs it", async () => {
-  bench = await RestoreBench.start({ sourceSlots: 2 });
+  bench = await startBench({ sourceSlots: 2 });
   await archive(
     [
       ...times(800, (i) => ["SET", `{t}${i}`, randomBytes(8000)]),

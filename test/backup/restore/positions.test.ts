@@ -2,11 +2,11 @@
 
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { packDocument } from "../../../backup/archive/container.ts";
 import { namedBackupKey } from "../../../backup/archive/names.ts";
 import { markMoment } from "../../support/backup/archived-node.ts";
-import { failureOf, RestoreBench } from "../../support/backup/restore-bench.ts";
+import { failureOf, type RestoreBench, startBench } from "../../support/backup/restore-bench.ts";
 import { readTable } from "../../support/clients/common-calls.ts";
 import { LOG_IDENTITY } from "../../support/storage/test-log.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -15,7 +15,7 @@ let bench: RestoreBench;
 let expected: Record<string, unknown>;
 
 beforeEach(async () => {
-  bench = await RestoreBench.start();
+  bench = await startBench();
   const { source } = bench;
   await source.client.askAll([["MSET", "{a}text", "base", "{b}text", "base"]]);
   await source.copy();
@@ -35,8 +35,6 @@ beforeEach(async () => {
   mkdirSync(dirname(path));
   writeFileSync(path, packDocument({ id: "1", name: "nightly", timeMs, sizeBytes: 0, tables }));
 });
-
-afterEach(() => bench.stop());
 
 test("--match restores keys as of a named backup's log positions, whether or not they need a log replay", async () => {
   await bench.restore({ backup: "nightly", match: ["{a}*", "{b}text"] });

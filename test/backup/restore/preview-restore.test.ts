@@ -1,21 +1,20 @@
 /** Compares the size that a restore's preview reports with the size of the real restore. */
 
 import { readdirSync } from "node:fs";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { previewRestore } from "../../../backup/restore/preview-restore.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import type { ExpiryMode } from "../../../node/meta/tables/expiry-modes.ts";
 import { MAX_SIZE_OVERESTIMATE } from "../../../operator/cli/backup/archive-queries.ts";
 import { Output } from "../../../operator/cli/output.ts";
-import { RestoreBench } from "../../support/backup/restore-bench.ts";
+import { type RestoreBench, startBench } from "../../support/backup/restore-bench.ts";
 import type { Words } from "../../support/clients/resp-client.ts";
 
 const VALUE = "v".repeat(100);
 const many = (command: (i: number) => Words): Words[] => Array.from({ length: 3000 }, (_, i) => command(i));
 
 async function archive(inBase: readonly Words[], inLog: readonly Words[]): Promise<RestoreBench> {
-  const bench = await RestoreBench.start();
-  onTestFinished(() => bench.stop());
+  const bench = await startBench();
   await bench.source.client.askAll([["PING"], ...inBase]);
   await bench.source.copy();
   await bench.source.client.askAll([["PING"], ...inLog]);

@@ -1,11 +1,11 @@
 /** Tests restores end to end: a real data plane is archived, restored into another one, and compared with the result. */
 
 import { readdirSync } from "node:fs";
-import { afterEach, expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
 import { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import { markMoment } from "../../support/backup/archived-node.ts";
-import { type BenchShapes, RestoreBench } from "../../support/backup/restore-bench.ts";
+import { type BenchShapes, type RestoreBench, startBench } from "../../support/backup/restore-bench.ts";
 import { readTable } from "../../support/clients/common-calls.ts";
 import type { Command } from "../../support/clients/resp-client.ts";
 import { drawValue } from "../../support/commands/random-values.ts";
@@ -19,8 +19,6 @@ const timeOf = (timeMs: number) => new Date(timeMs).toISOString();
 const times = <Item>(count: number, make: (index: number) => Item) => Array.from({ length: count }, (_, i) => make(i));
 
 let bench: RestoreBench;
-
-afterEach(() => bench.stop());
 
 /** Draws random writes that depend on existing data, use randomness, or span several keys, slots or databases. */
 function drawChange(random: Prng, isRare: boolean): Command[] {
@@ -62,7 +60,7 @@ test.each(seeds({ first: 1, count: 4 }))(
   async (seed) => {
     const random = new Prng(seed);
     const shapes = SHAPES[seed % SHAPES.length];
-    bench = await RestoreBench.start(shapes);
+    bench = await startBench(shapes);
     const { source } = bench;
     const change = (count: number, isRare = false) =>
       Promise.all(
@@ -123,7 +121,7 @@ test.each(seeds({ first: 1, count: 2 }))(
   "a restore skips the replay if the log only overwrites keys (seed %i)",
   async (seed) => {
     const random = new Prng(seed);
-    bench = await RestoreBench.start(SHAPES[seed % SHAPES.length]);
+    bench = await startBench(SHAPES[seed % SHAPES.length]);
     const { source } = bench;
     for (const database of [1, 0]) {
       await source.client.askAll([
@@ -154,7 +152,7 @@ test.each(seeds({ first: 1, count: 2 }))(
 );
 
 test("a restore to before a FLUSHALL recovers the flushed keys, and a restore to the latest moment has only later writes", async () => {
-  bench = await RestoreBench.start();
+  bench = await startBench();
   const { source } = bench;
   await source.client.askAll([...times(50, (i) => ["SET", `k${i}`, i]), ["FUNCTION", "LOAD", library("kept")]]);
   await source.copy();
@@ -171,7 +169,7 @@ test("a restore to before a FLUSHALL recovers the flushed keys, and a restore to
 });
 
 test("a restore omits a transaction that is only partly archived", async () => {
-  bench = await RestoreBench.start();
+  bench = await startBench();
   const { source } = bench;
   // The keys "a" and "b" are in slots 3 and 0.
   const transfer = [["MULTI"], ["DECRBY", "a", 5], ["INCRBY", "b", 5], ["EXEC"]];
@@ -186,7 +184,7 @@ test("a restore omits a transaction that is only partly archived", async () => {
 });
 
 test("a replayed SORT with a GET pattern finds keys of the base copy that no logged command names", async () => {
-  bench = await RestoreBench.start({ sourceSlots: 1 });
+  bench = await startBench({ sourceSlots: 1 });
   const { source } = bench;
   await source.client.askAll([
     ["RPUSH", "ids", 1, 2],
@@ -200,7 +198,7 @@ test("a replayed SORT with a GET pattern finds keys of the base copy that no log
 });
 
 test("a dry run shows the split keys of the source and of the target", async () => {
-  bench = await RestoreBench.start({ sourceSplitKeys: ["g", "n"], targetSplitKeys: ["k\n", "\xe9"] });
+  bench = await startBench({ sourceSplitKeys: ["g", "n"], targetSplitKeys: ["k\n", "\xe9"] });
   await bench.source.copy();
   await bench.source.seal();
   await bench.restore({ dryRun: true });
@@ -209,7 +207,7 @@ test("a dry run shows the split keys of the source and of the target", async () 
 });
 
 test("a restore replays each command at its logged time, and omits keys that have expired since", async () => {
-  bench = await RestoreBench.start();
+  bench = await startBench();
   const { client } = bench.source;
   const endMs = Date.now() + 1500;
   bench.source.clock.limitMs = endMs - 1;
@@ -237,7 +235,7 @@ test("a restore replays each command at its logged time, and omits keys that hav
 });
 
 test("a restore writes values that are too large for one command, even if the target loses a piece", async () => {
-  bench = await RestoreBench.start({ targetSplitKeys: ["hash", "list", "list\0", "string"] });
+  bench = await startBench({ targetSplitKeys: ["hash", "list", "list\0", "string"] });
   const { source } = bench;
   const text = (i: number) => String(i).padEnd(1000, "\xfe");
   const ids = (from: number, count: number) => times(count, (i) => `${from + i}-1`);

@@ -1,12 +1,11 @@
 import { tmpdir } from "node:os";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import type { PlannedSlot } from "../../../backup/restore/archive-reader.ts";
 import { checkScratchSpace } from "../../../backup/restore/scratch-space.ts";
-import { RestoreBench } from "../../support/backup/restore-bench.ts";
+import { startBench } from "../../support/backup/restore-bench.ts";
 
 test("a restore fails up front if the log exceeds the scratch space, and only warns if the space might be too small", async () => {
-  const bench = await RestoreBench.start();
-  onTestFinished(() => bench.stop());
+  const bench = await startBench();
   await bench.source.copy();
   await bench.source.client.askAll(Array.from({ length: 100 }, (_, i) => ["SET", `k${i}`, "v".repeat(100)]));
   await bench.source.seal();

@@ -1,12 +1,12 @@
 /** Restores of an archive in which a large value goes to another slot in pieces. */
 
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { readChanges } from "../../../backup/changes/core/changes.ts";
 import { present } from "../../../node/base/assert.ts";
 import { EntryHeader, readHeader, viewOf } from "../../../node/binlog/entry.ts";
 import { hashLayout, slotOf } from "../../../node/meta/slot.ts";
 import { markMoment } from "../../support/backup/archived-node.ts";
-import { RestoreBench } from "../../support/backup/restore-bench.ts";
+import { type RestoreBench, startBench } from "../../support/backup/restore-bench.ts";
 import { readTable } from "../../support/clients/common-calls.ts";
 import { TABLE } from "../../support/storage/test-log.ts";
 import { callOf, elements, TestRun } from "../../support/storage/test-run.ts";
@@ -14,8 +14,7 @@ import { callOf, elements, TestRun } from "../../support/storage/test-run.ts";
 const REACH = { ...hashLayout(4), hasOrderedKeys: false, isTogether: true };
 
 test("a restore is correct if its base copy or its time falls in the middle of a large cross-slot RENAME", async () => {
-  const bench = await RestoreBench.start();
-  onTestFinished(() => bench.stop());
+  const bench = await startBench();
   const { source, client } = bench;
   const replicaOf = (key: string) =>
     present(source.node.plane.replicas.find(TABLE, slotOf(Buffer.from(key), 0, key.length, REACH)), "a replica");

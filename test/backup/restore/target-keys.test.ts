@@ -1,7 +1,7 @@
 /** Restores from and into tables with `keyCount: Approximate`, while their counts are too high. */
 
-import { afterEach, expect, test } from "vitest";
-import { type BenchShapes, failureOf, RestoreBench } from "../../support/backup/restore-bench.ts";
+import { expect, test } from "vitest";
+import { type BenchShapes, failureOf, type RestoreBench, startBench } from "../../support/backup/restore-bench.ts";
 import { readTable } from "../../support/clients/common-calls.ts";
 import { addPhantomKeys, holdSweeps } from "../../support/nodes/phantom-keys.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -11,11 +11,9 @@ const WAITING = /waiting up to \d+ s until the target has corrected its approxim
 
 let bench: RestoreBench;
 
-afterEach(() => bench.stop());
-
 /** Archives the source with a log that must be replayed, and returns its contents. */
 async function archive(shapes: BenchShapes): Promise<unknown> {
-  bench = await RestoreBench.start({ sourceSlots: 2, targetSlots: 1, ...shapes });
+  bench = await startBench({ sourceSlots: 2, targetSlots: 1, ...shapes });
   const { source } = bench;
   if (shapes.isSourceApproximate) {
     holdSweeps(source.node);

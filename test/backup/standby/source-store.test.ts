@@ -1,13 +1,12 @@
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { openSourceStore } from "../../../backup/standby/source-store.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 test("a standby can open a missing archive directory, never creates it, and fails every read until it exists", async () => {
-  const parent = mkdtempSync(join(tmpdir(), "source-store-"));
-  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const parent = makeFolder();
   const directory = join(parent, "archive");
   const location = { url: `file://${directory}`, endpoint: "", region: "", caFile: "" };
   const store = await openSourceStore(location, { clock: new VirtualClock() });

@@ -1,16 +1,15 @@
 import { execFileSync } from "node:child_process";
-import { existsSync, mkdtempSync, readdirSync, rmSync, statSync, utimesSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, readdirSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { openStore } from "../../../backup/store/open-store.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { canMount, SmallDisk } from "../../support/limits/small-disk.ts";
+import { makeSuiteFolder } from "../../support/temporary-folder.ts";
 import { describeObjectStore } from "./object-store.contract.ts";
 
-const root = mkdtempSync(join(tmpdir(), "pika-store-"));
-afterAll(() => rmSync(root, { recursive: true, force: true }));
+const root = makeSuiteFolder();
 let count = 0;
 const newPath = () => join(root, `archive ${count++}`, "below");
 const open = (path: string) =>

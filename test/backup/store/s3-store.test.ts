@@ -1,8 +1,7 @@
 /** The S3 store on a real server, directly and through a proxy that injects faults. */
 
 import { randomBytes, randomUUID } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { inspect } from "node:util";
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
@@ -15,6 +14,7 @@ import { hasS3Server, type S3Server, startS3Server } from "../../support/backup/
 import { HastyClock } from "../../support/clocks/hasty-clock.ts";
 import { freePort } from "../../support/free-port.ts";
 import { TestCa } from "../../support/network/certificates.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { describeObjectStore } from "./object-store.contract.ts";
 import { describeOtherStores } from "./other-stores.contract.ts";
@@ -130,8 +130,8 @@ function describeSettings(): void {
   test("trusts a certificate from a private CA only if --ca-file has that CA", async () => {
     const authority = await TestCa.create("test CA");
     const secure = await startS3Proxy(server.port, await authority.issue("s3"));
-    const directory = mkdtempSync(join(tmpdir(), "pika-ca-"));
-    onTestFinished(() => secure.stop().finally(() => rmSync(directory, { recursive: true })));
+    const directory = makeFolder();
+    onTestFinished(() => secure.stop());
     const settings = { endpoint: secure.endpoint, caFile: join(directory, "ca.crt") };
     await expectFailure(callsOf(await open({ ...settings, caFile: "" })), "StoreCertificateUntrusted", "--ca-file");
     await expectFailure([() => open(settings)], "BadCaFile", settings.caFile);

@@ -14,6 +14,7 @@ import { ProgramCopy } from "../../releases/program-copy.ts";
 import { ListWriter } from "../../support/clients/list-writers.ts";
 import { LocalClusterProcess } from "../../support/processes/local-cluster.ts";
 import { BUILT_PIKA, setup as buildProgram } from "../../support/runner/built-program.ts";
+import { say } from "../../support/say.ts";
 import { formatJudgement } from "../harness/judgement.ts";
 import { cpuSecondsOf } from "../harness/server-process.ts";
 
@@ -27,7 +28,6 @@ const WARM_UP_MS = 10_000;
 const IDLE_MS = 15_000;
 const PATIENCE_MS = 180_000;
 const clock = new SystemClock({ keepsAlive: true });
-const say = (line: string) => process.stdout.write(`${line}\n`);
 
 /** The table has `minInSyncReplicas: 1`, so killing one node must not lose any acknowledged write. */
 function writeManifest(): string {

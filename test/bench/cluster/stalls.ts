@@ -10,6 +10,7 @@ import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
 import type { Word } from "../../support/clients/resp-client.ts";
 import { RespClient } from "../../support/clients/resp-client.ts";
+import { say } from "../../support/say.ts";
 import { BenchCluster } from "../harness/bench-cluster.ts";
 import { cpuMsOf, longestStallMs, untilIdle } from "../harness/stall-probe.ts";
 
@@ -58,10 +59,6 @@ RENAME {a}bits bits`
   .split("\n")
   .filter((line) => new RegExp(positionals[0] ?? "").test(line));
 
-function print(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
-
 async function fill(client: RespClient): Promise<void> {
   for (let from = 0; from < MEMBERS; from += BATCH) {
     const each = (make: (i: number) => Word[]) => Array.from({ length: BATCH }, (_, i) => make((from + i) * 7919));
@@ -91,17 +88,17 @@ try {
   filler.close();
   await untilIdle(nodes);
   const client = new Redis(leader.port, "127.0.0.1");
-  print("| command | leader, ms | follower, ms | CPU of the leader, ms |\n|---|---|---|---|");
+  say("| command | leader, ms | follower, ms | CPU of the leader, ms |\n|---|---|---|---|");
   for (const line of COMMANDS) {
     const [name = "", ...parts] = line.split(" ");
     const stop = new AbortController();
     const stalls = Promise.all(nodes.map((node) => longestStallMs(node, stop.signal)));
     const fromMs = cpuMsOf(leader);
-    await client.callBuffer(name, ...parts).catch((error: Error) => print(error.message));
+    await client.callBuffer(name, ...parts).catch((error: Error) => say(error.message));
     const usedMs = cpuMsOf(leader) - fromMs;
     await untilIdle(nodes);
     stop.abort();
-    print(`| \`${line}\` | ${[...(await stalls), usedMs].map(Math.round).join(" | ")} |`);
+    say(`| \`${line}\` | ${[...(await stalls), usedMs].map(Math.round).join(" | ")} |`);
   }
   client.disconnect();
 } finally {

@@ -11,6 +11,7 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { RespClient } from "../../support/clients/resp-client.ts";
+import { say } from "../../support/say.ts";
 import { printJudgement } from "../harness/judgement.ts";
 import { pause, pikaNode, REDIS, ROOT, ServerProcess } from "../harness/server-process.ts";
 import { formatSpread, spreadOf } from "../harness/statistics.ts";
@@ -57,10 +58,6 @@ const writesPerSecond = Number(values.writes);
 if (positionals.length !== 1 || !(keyCount >= 10 && roundCount >= 1 && writesPerSecond >= 0)) throw new Error(USAGE);
 const otherRoot = resolve(positionals[0] ?? "");
 if (!existsSync(join(otherRoot, "bin/pika"))) throw new Error(`${otherRoot} is no checkout: it has no bin/pika`);
-
-function print(line: string): void {
-  process.stdout.write(`${line}\n`);
-}
 
 function formatCount(count: number): string {
   return Math.round(count).toLocaleString("en-US");
@@ -109,7 +106,7 @@ async function measureCopy(name: string, { source, node, target, importer }: Rou
   const keysPerSecond = (1000 * source.keyCount) / (performance.now() - startMs);
   const cpu = readCpu().map((seconds, at) => ((1e6 * (seconds - (before[at] ?? 0))) / source.keyCount).toFixed(1));
   const costs = `µs of CPU a key: import ${cpu[0]}, source ${cpu[1]}, node ${cpu[2]}`;
-  print(`${name}, ${formatCount(source.keyCount)} keys: ${formatCount(keysPerSecond)} keys/s; ${costs}`);
+  say(`${name}, ${formatCount(source.keyCount)} keys: ${formatCount(keysPerSecond)} keys/s; ${costs}`);
   return keysPerSecond;
 }
 
@@ -139,7 +136,7 @@ function measureFollow(source: Source): Promise<Followed> {
       `full passes: ${importer.text.match(/^full pass \d+: /gm)?.length}`,
       `the key count and ${formatCount(comparedCount)} keys are equal`,
     ];
-    print(`  ${figures.join("; ")}`);
+    say(`  ${figures.join("; ")}`);
     return { keysPerSecond, pauseSeconds, peakBytes };
   });
 }
@@ -156,7 +153,7 @@ const small = await withSource(Math.round(keyCount / 10), async (source) => {
 const large = await withSource(keyCount, measureFollow);
 const growth = large.peakBytes / spreadOf(small.map(({ peakBytes }) => peakBytes)).median;
 const ratio = spreadOf(small.map((round) => round.ratio));
-print("");
+say("");
 printJudgement([
   {
     what: `seconds from the last write to the end of finish, ${formatCount(keyCount)} keys`,

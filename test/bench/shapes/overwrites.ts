@@ -16,6 +16,7 @@
 import { parseArgs } from "node:util";
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { parseInfoNumber, readMetric } from "../../support/cloud/node-figures.ts";
+import { say } from "../../support/say.ts";
 import { alternate, type LoadResult } from "../beyond-memory/alternate.ts";
 import type { LoadFlags } from "../beyond-memory/load.ts";
 import type { LimitedServer } from "../beyond-memory/servers.ts";
@@ -58,12 +59,8 @@ const lastingCount = keyCount + Math.ceil(LARGE.share * keyCount);
 const writes: LoadFlags = { load: "sessions:write", keys: keyCount, bytes: 500, seconds };
 const startMs = performance.now();
 
-function print(text: string): void {
-  process.stdout.write(`${text}\n`);
-}
-
 function announce(step: string): void {
-  print(`\n== ${step} (at ${((performance.now() - startMs) / 1000).toFixed(0)} s)`);
+  say(`\n== ${step} (at ${((performance.now() - startMs) / 1000).toFixed(0)} s)`);
 }
 
 /** Returns a load that adds `share` × `keyCount` new keys, numbered upwards from `from`. */
@@ -91,14 +88,14 @@ async function countSwept(server: LimitedServer): Promise<number> {
 async function measureRounds(servers: readonly LimitedServer[]): Promise<void> {
   const sweptBefore = await Promise.all(servers.map(countSwept));
   const results = await alternate(servers, new Array<LoadFlags>(rounds).fill(writes));
-  print(tableOf(COLUMNS, []));
+  say(tableOf(COLUMNS, []));
   for (const [i, server] of servers.entries()) {
     const { rate, rates, p99Ms, diskReads, diskOperations, cpuUs } = results[i] as LoadResult;
     const ratio = i === 0 ? "" : formatSpread(spreadOfRatios(results[0]?.rates ?? [], rates), 2);
     const writeCount = rates.reduce((sum, one) => sum + one * seconds, 0);
     const swept = ((await countSwept(server)) - (sweptBefore[i] ?? 0)) / writeCount;
     const costs = [diskReads.toFixed(3), diskOperations.toFixed(3), cpuUs, swept, server.databaseBytes() / 1e6];
-    print(rowOf([server.process.name, rate, ratio, p99Ms, ...costs]));
+    say(rowOf([server.process.name, rate, ratio, p99Ms, ...costs]));
   }
 }
 
@@ -108,7 +105,7 @@ async function writeAfterRestart(server: LimitedServer): Promise<void> {
     const slice = { ...writes, rate: restartRate, seconds: Math.min(LINE_SECONDS, restartSeconds - atSeconds) };
     const sent = await server.send(slice);
     const reads = (server.usage().diskReads - before.diskReads) / sent.commandCount;
-    print(rowOf([server.process.name, `${atSeconds}`, sent.commandCount / sent.seconds, reads.toFixed(3)]));
+    say(rowOf([server.process.name, `${atSeconds}`, sent.commandCount / sent.seconds, reads.toFixed(3)]));
   }
 }
 
@@ -125,7 +122,7 @@ async function measureCorrection(server: LimitedServer): Promise<void> {
       return parseInfoNumber(info, "key_counts_exact") === 1 && Number(storedCount) === lastingCount;
     });
     const tookSeconds = ((performance.now() - writtenMs) / 1000).toFixed(0);
-    print(`DBSIZE was ${surplus} too high. After ${tookSeconds} s, the counts were exact and the due keys were gone.`);
+    say(`DBSIZE was ${surplus} too high. After ${tookSeconds} s, the counts were exact and the due keys were gone.`);
   } finally {
     client.close();
   }
@@ -141,7 +138,7 @@ await withServers(await parseContenders(values.servers), limitMib, async (server
   announce("Large keys and a restart");
   await Promise.all(servers.map((server) => fill(server, furtherKeys(keyCount, LARGE))));
   await Promise.all(servers.map((server) => server.restart(limitMib)));
-  print(tableOf(["server", "from s", "SETEX/s", "disk reads"], []));
+  say(tableOf(["server", "from s", "SETEX/s", "disk reads"], []));
   await Promise.all(servers.map(writeAfterRestart));
   announce(`SETEX, ${restartSeconds} s after the restart`);
   await measureRounds(servers);
@@ -151,4 +148,4 @@ await withServers(await parseContenders(values.servers), limitMib, async (server
     await measureCorrection(server);
   }
 });
-print(`\n${describeMachine()}`);
+say(`\n${describeMachine()}`);

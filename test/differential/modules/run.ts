@@ -3,6 +3,7 @@
  * The variable SEEDS sets the number of rounds, and FIRST sets the first seed.
  */
 
+import { say } from "../../support/say.ts";
 import { Difference } from "../comparison.ts";
 import { ModuleComparison } from "./comparison.ts";
 
@@ -13,7 +14,6 @@ const first = Number(process.env.FIRST || 1);
 if (!Number.isSafeInteger(seedCount) || seedCount < 1 || !Number.isSafeInteger(first)) {
   throw new Error("SEEDS must be a positive whole number, and FIRST a whole number");
 }
-const say = (line: string) => process.stdout.write(`${line}\n`);
 const columns = (...cells: readonly (string | number)[]) => cells.map((cell) => `${cell}`.padStart(15)).join("");
 
 const comparison = await ModuleComparison.start();

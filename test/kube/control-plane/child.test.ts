@@ -2,11 +2,11 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { canRun } from "../../support/not-run.ts";
+import { makeSuiteFolder } from "../../support/temporary-folder.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { missingCommands } from "../tool-cache.ts";
 import { Child } from "./child.ts";
@@ -15,8 +15,7 @@ const lacks =
   process.platform === "linux" && missingCommands(["setpriv"]).length === 0 ? "" : "no setpriv, or no Linux";
 
 describe.runIf(canRun("tests of child processes", lacks))("a child process", () => {
-  const folder = mkdtempSync(join(tmpdir(), "pika-child-"));
-  afterAll(() => rmSync(folder, { recursive: true }));
+  const folder = makeSuiteFolder();
 
   test("makes progress while it is slowed down, and finishes after the slowdown ends", async () => {
     const log = join(folder, "slow.log");

@@ -8,10 +8,11 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { onTestFinished, test } from "vitest";
 import { hasHelm } from "../../chart/helm.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 import { hasControlPlane, shareControlPlane } from "../control-plane/shared-control-plane.ts";
 import { OperatorGround } from "../ground/operator-ground.ts";
 import { programPath } from "../tool-cache.ts";
-import { createRepository, installAndRename, toYaml } from "./sync-scenario.ts";
+import { installAndRename, toYaml } from "./sync-scenario.ts";
 
 test.runIf(hasHelm() && hasControlPlane())(
   "`helm upgrade --wait` succeeds only once the resources are ready, and renaming a PikaTable keeps its table",
@@ -20,7 +21,7 @@ test.runIf(hasHelm() && hasControlPlane())(
     const ground = await OperatorGround.open(plane);
     onTestFinished(() => ground.close(), 60_000);
     const place = await ground.place();
-    const chart = createRepository();
+    const chart = makeFolder();
     mkdirSync(join(chart, "templates"));
     writeFileSync(join(chart, "Chart.yaml"), toYaml([{ apiVersion: "v2", name: "shop", version: "1.0.0" }]));
     await installAndRename(place, async (manifests, timeoutSeconds) => {

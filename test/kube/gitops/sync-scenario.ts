@@ -3,12 +3,10 @@
  * Both tools judge readiness by the rules of kstatus.
  */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { expect, onTestFinished } from "vitest";
+import { expect } from "vitest";
 import { stringify } from "yaml";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
+import { pikaCluster, pikaResource, pikaTable, SMALL } from "../ground/manifests.ts";
 import type { Manifest, OperatorPlace } from "../ground/operator-ground.ts";
 
 /** Applies the manifests, prunes all others and waits. Returns the tool's output, and rejects with it if the tool fails. */
@@ -19,29 +17,14 @@ export const LONG_SECONDS = 150;
 /** The timeout for a sync that is expected to time out, because its resources cannot become ready. */
 const SHORT_SECONDS = 3;
 
-function resource(kind: string, name: string, spec: object): Manifest {
-  return { apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec };
-}
-
-export const CLUSTER: Manifest = resource("PikaCluster", "demo", {
-  nodes: { replicas: 1 },
-  manager: { replicas: 1 },
-  etcd: { managed: { replicas: 1 } },
-});
+export const CLUSTER: Manifest = pikaCluster("demo", SMALL);
 
 export function table(name: string, spec: object = {}): Manifest {
-  return resource("PikaTable", name, { clusterRef: { name: "demo" }, slots: 2, ...spec });
+  return pikaTable(name, { slots: 2, ...spec });
 }
 
 export function toYaml(manifests: readonly object[]): string {
   return manifests.map((manifest) => `---\n${stringify(manifest)}`).join("");
-}
-
-/** Creates a directory that is removed after the test. */
-export function createRepository(): string {
-  const folder = mkdtempSync(join(tmpdir(), "pika-gitops-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
 }
 
 /** Returns the manager's tables by name. A table that was deleted and recreated has a new id. */
@@ -64,7 +47,7 @@ export async function installAndRename(place: OperatorPlace, sync: Sync): Promis
     table(`reshaped-${suffix}`, { tableName: "reshaped", deletionPolicy: "Delete", slots }),
   ];
   const first = [CLUSTER, ...tables("old", 2)];
-  const backup = resource("PikaBackup", "nightly", { clusterRef: { name: "demo" } });
+  const backup = pikaResource("PikaBackup", "nightly", { clusterRef: { name: "demo" } });
   const unattended = sync([...first, backup], SHORT_SECONDS);
   for (const { kind, metadata } of [...first, backup])
     await expect(unattended).rejects.toThrow(`${kind}/${place.namespace}/${metadata.name}`);

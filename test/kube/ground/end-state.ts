@@ -6,6 +6,7 @@
 
 import { sha256 } from "../../../node/base/auth/mac.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
+import type { Values } from "./object-shapes.ts";
 import type { OperatorPlace } from "./operator-ground.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -20,11 +21,8 @@ export interface Kept {
   readonly volumes: Fields;
 }
 
-interface Secret extends KubeObject {
-  readonly data?: Readonly<Record<string, string>>;
-}
-
-const KINDS: readonly (readonly [apiVersion: string, plural: string])[] = [
+/** The kinds that the operator lists in a namespace. */
+export const KINDS: readonly (readonly [apiVersion: string, plural: string])[] = [
   ["pika.io/v1alpha1", "pikaclusters"],
   ["pika.io/v1alpha1", "pikatables"],
   ["apps/v1", "statefulsets"],
@@ -87,7 +85,7 @@ export class StateReader {
     }
     const admin = (lists[KINDS.findIndex(([, plural]) => plural === "secrets")] ?? []).find(
       ({ metadata }) => metadata.name === "demo-admin",
-    ) as Secret | undefined;
+    ) as Values | undefined;
     const password = Buffer.from(admin?.data?.password ?? "", "base64").toString();
     this.#names.set(sha256(password), "<hash of the admin's password>");
     const state: Record<string, unknown> = {};
@@ -122,7 +120,7 @@ export class StateReader {
 
   /** Returns the desired state that the manager of the cluster `demo` has received, and the resulting tables and nodes. */
   async #askManager(): Promise<unknown> {
-    const secrets = await this.#place.list<Secret>("v1", "secrets");
+    const secrets = await this.#place.list<Values>("v1", "secrets");
     const secret = secrets.find(({ metadata }) => metadata.name === "demo-secret")?.data?.secret;
     if (secret === undefined || this.#place.kubelet.manager("demo") === undefined) return "none";
     const client = this.#place.kubelet.connect("demo", Buffer.from(secret, "base64").toString());

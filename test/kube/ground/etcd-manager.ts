@@ -19,6 +19,7 @@ import { HastyClock } from "../../support/clocks/hasty-clock.ts";
 import { freePort } from "../../support/free-port.ts";
 import type { Playground, RunningManager } from "../../support/managers/managers.ts";
 import type { KubeApi, KubeObject } from "../control-plane/kube-api.ts";
+import type { Values } from "./object-shapes.ts";
 
 interface KeyRef {
   readonly name: string;
@@ -40,10 +41,6 @@ export interface ManagerPod extends KubeObject {
     }[];
     readonly volumes?: readonly { readonly name: string; readonly secret?: { readonly secretName: string } }[];
   };
-}
-
-interface Values extends KubeObject {
-  readonly data?: Readonly<Record<string, string>>;
 }
 
 /** The manager's timing options: the TTL of its own lease, the nodes' heartbeat interval and how long a silent node is alive. */

@@ -29,6 +29,7 @@ import { waitFor } from "../../support/wait-for.ts";
 import { WatchedList } from "../cluster/watched-list.ts";
 import type { KubeApi, KubeObject } from "../control-plane/kube-api.ts";
 import { EtcdManager, isOnExternalEtcd, type ManagerPod, type ManagerWaits } from "./etcd-manager.ts";
+import type { Values } from "./object-shapes.ts";
 
 export interface Pod extends KubeObject {
   readonly spec: {
@@ -45,10 +46,6 @@ interface Variable {
 
 interface Budget extends KubeObject {
   readonly status?: { readonly disruptedPods?: Readonly<Record<string, string>> };
-}
-
-interface Values extends KubeObject {
-  readonly data?: Readonly<Record<string, string>>;
 }
 
 const clock = new SystemClock();

@@ -1,7 +1,7 @@
 /**
  * The harness for controller tests, which runs the operator against a real API server without nodes. Usage:
  *
- *   const ground = await OperatorGround.open();       in beforeAll, with a 60 s timeout; call `close()` in afterAll
+ *   const ground = useGround();                       opens and closes the ground with the suite (ground-hooks.ts)
  *   const place = await ground.place();               creates a namespace with a fake kubelet, for one test
  *   const operator = await place.operator();          starts a PikaOperator in this process; several may run at once
  *   await place.apply(readSpreadQuickstart());        applies manifests, like kubectl apply --server-side
@@ -11,7 +11,7 @@
  *   operator.writes();                                returns the verb and path of each write that the operator sent
  *   await ground.place({ hasVolumes: true });         also binds and expands PVCs of the StorageClass `growing`
  *
- * Call `ground.end()` in afterEach to stop the operators and kubelets and delete the pods.
+ * After each test, `ground.end()` stops the operators and kubelets and deletes the pods.
  * It throws if an operator wrote a status that breaks the conventions of kstatus (status-judge.ts).
  */
 
@@ -19,6 +19,7 @@ import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
+import { present } from "../../../node/base/assert.ts";
 import { type Clock, SystemClock } from "../../../node/base/clock.ts";
 import { createLogger } from "../../../node/base/log.ts";
 import { Metrics } from "../../../node/base/metrics.ts";
@@ -127,30 +128,35 @@ export interface RunningOperator {
 }
 
 export class OperatorGround {
-  readonly api: KubeApi;
-  readonly #cluster: SharedCluster;
+  #cluster: SharedCluster | undefined;
+  #api: KubeApi | undefined;
   readonly #places: OperatorPlace[] = [];
 
-  private constructor(cluster: SharedCluster) {
-    this.#cluster = cluster;
-    this.api = new KubeApi(cluster.kubeconfig);
+  static async open(cluster?: SharedCluster): Promise<OperatorGround> {
+    const ground = new OperatorGround();
+    await ground.connect(cluster);
+    return ground;
+  }
+
+  get api(): KubeApi {
+    return present(this.#api, "an open ground");
   }
 
   /**
    * Installs the CRDs and waits until they are served.
    * @param cluster the control plane to use. The default is the shared one.
    */
-  static async open(cluster?: SharedCluster): Promise<OperatorGround> {
-    const ground = new OperatorGround(cluster ?? (await shareControlPlane()));
+  async connect(cluster?: SharedCluster): Promise<void> {
+    this.#cluster = cluster ?? (await shareControlPlane());
+    this.#api = new KubeApi(this.#cluster.kubeconfig);
     for (const definition of customResourceDefinitions()) {
       const { name } = definition.metadata as { name: string };
-      await ground.api.apply(`${CRDS}/${name}`, definition);
+      await this.api.apply(`${CRDS}/${name}`, definition);
     }
     const lists = () =>
-      ["pikaclusters", "pikatables", "pikabackups"].map((plural) => ground.api.get(`/apis/pika.io/v1alpha1/${plural}`));
+      ["pikaclusters", "pikatables", "pikabackups"].map((plural) => this.api.get(`/apis/pika.io/v1alpha1/${plural}`));
     const served = () => Promise.all(lists()).then(Boolean, () => false);
     await waitFor(served, { what: "the definitions to be served" });
-    return ground;
   }
 
   /**
@@ -162,7 +168,7 @@ export class OperatorGround {
   async place(options: { readonly hasVolumes?: boolean; readonly isPatient?: boolean } = {}): Promise<OperatorPlace> {
     const namespace = `operator-${randomBytes(4).toString("hex")}`;
     await this.api.post("/api/v1/namespaces", { apiVersion: "v1", kind: "Namespace", metadata: { name: namespace } });
-    const place = new OperatorPlace(this.api, namespace, this.#cluster.kubeconfig);
+    const place = new OperatorPlace(this.api, namespace, present(this.#cluster, "an open ground").kubeconfig);
     place.kubelet.isPatient = options.isPatient ?? false;
     this.#places.push(place);
     place.kubelet.start();
@@ -187,8 +193,8 @@ export class OperatorGround {
     try {
       await this.end();
     } finally {
-      this.api.close();
-      this.#cluster.release();
+      this.#api?.close();
+      this.#cluster?.release();
     }
   }
 }

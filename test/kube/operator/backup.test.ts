@@ -3,7 +3,7 @@
  * reports that the archiver and a restore Job would send. `make test-long PART=kube-backup` runs the real programs.
  */
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test } from "vitest";
 import { type BackupReport, type RestoreStep, restoreStepReplySchema } from "../../../node/meta/api/backup-api.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { Transport } from "../../../operator/kube/transport.ts";
@@ -12,23 +12,18 @@ import { hasHelm } from "../../chart/helm.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { useLastingGround } from "../ground/ground-hooks.ts";
+import { pikaCluster, pikaResource, pikaTable, SMALL } from "../ground/manifests.ts";
 import { OperatorAccount } from "../ground/operator-account.ts";
-import { conditionOf, type Manifest, OperatorGround, type OperatorPlace } from "../ground/operator-ground.ts";
+import { conditionOf, type OperatorPlace } from "../ground/operator-ground.ts";
 
 const API = "pika.io/v1alpha1";
 const ARCHIVE = { url: "s3://bucket/prefix", credentialsSecretRef: { name: "s3" } };
 const TIME = "2026-01-02T03:04:05.000Z";
-const SMALL = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
 const PROGRESS = { doneSlots: 1, totalSlots: 4, doneBytes: 250, totalBytes: 1000, keyCount: 7, bytesPerSecond: 50 };
 
-const custom = (kind: string, name: string, spec: object): Manifest => ({
-  apiVersion: API,
-  kind,
-  metadata: { name },
-  spec,
-});
-const cluster = (spec: object) => custom("PikaCluster", "demo", { ...SMALL, ...spec });
-const table = (spec: object = {}) => custom("PikaTable", "orders", { clusterRef: { name: "demo" }, slots: 4, ...spec });
+const cluster = (spec: object) => pikaCluster("demo", { ...SMALL, ...spec });
+const table = (spec: object = {}) => pikaTable("orders", { slots: 4, ...spec });
 const credentials = (key: string) => ({
   apiVersion: "v1",
   kind: "Secret",
@@ -58,16 +53,12 @@ function hidingBackups(isHidden: () => boolean, transport: Transport): Transport
 }
 
 describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 180_000 }, () => {
-  let ground: OperatorGround;
+  const ground = useLastingGround();
   const clients: ManagerClient[] = [];
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
   afterEach(() => {
     for (const client of clients.splice(0)) client.close();
     return ground.end();
   }, 60_000);
-  afterAll(() => ground?.close());
 
   /** Creates a namespace that enforces the Pod Security level `restricted`. */
   const restrictedPlace = async (): Promise<OperatorPlace> => {
@@ -116,7 +107,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
     await place.apply([
       cluster({ backup: ARCHIVE }),
       table(),
-      custom("PikaBackup", "v1.0", { clusterRef: { name: "demo" } }),
+      pikaResource("PikaBackup", "v1.0", { clusterRef: { name: "demo" } }),
     ]);
     await place.ready("pikatables", "orders");
     await place.ready("pikaclusters", "demo");
@@ -271,7 +262,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
     await place.api.delete(place.path(API, "pikatables", "orders"), { propagationPolicy: "Orphan" });
     await expect.poll(() => place.list(API, "pikatables"), { timeout: 60_000 }).toEqual([]);
 
-    const thief = custom("PikaTable", "thief", { clusterRef: { name: "demo" }, slots: 1, connectionSecret: "app" });
+    const thief = pikaTable("thief", { slots: 1, connectionSecret: "app" });
     await place.apply([thief]);
     await place.until("pikatables", "thief", { type: "Reconciling", status: "True", reason: "FieldConflict" });
 
@@ -296,11 +287,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
     let isHidden = true;
     const wrapTransport = (transport: Transport) => hidingBackups(() => isHidden, transport);
     await place.operator({ credentials: account.credentials, wrapTransport });
-    const clone = custom("PikaTable", "clone", {
-      clusterRef: { name: "demo" },
-      slots: 4,
-      restore: { table: "orders" },
-    });
+    const clone = pikaTable("clone", { slots: 4, restore: { table: "orders" } });
     await place.apply([cluster({ backup: { url: ARCHIVE.url } }), table(), clone]);
     await place.ready("pikatables", "orders");
     await place.ready("pikaclusters", "demo");
@@ -324,7 +311,7 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
 
     await account.grant();
     isHidden = false;
-    await place.apply([custom("PikaBackup", "late", { clusterRef: { name: "demo" } })]);
+    await place.apply([pikaResource("PikaBackup", "late", { clusterRef: { name: "demo" } })]);
     await Promise.all([nextPod(place, "archiver"), nextPod(place, "restore")]);
     await waitFor(async () => (await manager.backups()).backups.length === 1, {
       timeoutMs: 60_000,

@@ -3,23 +3,18 @@
  * leave running pods alone, and recover once the input is fixed.
  */
 
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { waitFor } from "../../support/wait-for.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
-import { conditionOf, type Manifest, OperatorGround, type OperatorPlace } from "../ground/operator-ground.ts";
+import { useLastingGround } from "../ground/ground-hooks.ts";
+import { pikaCluster, pikaTable } from "../ground/manifests.ts";
+import { conditionOf, type OperatorPlace } from "../ground/operator-ground.ts";
 
 const API = "pika.io/v1alpha1";
 const LONG_MS = 60_000;
 
-const of = (kind: string, name: string, spec: object): Manifest => ({
-  apiVersion: API,
-  kind,
-  metadata: { name },
-  spec,
-});
 const small = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
-const table = (name: string, spec: object = {}) =>
-  of("PikaTable", name, { clusterRef: { name: "demo" }, slots: 4, ...spec });
+const table = (name: string, spec: object = {}) => pikaTable(name, { slots: 4, ...spec });
 const base64 = (text: string | Buffer): string => Buffer.from(text).toString("base64");
 
 /** Unusable password Secrets, each with the reason and message that the operator must report. The password's key is `k`. */
@@ -49,17 +44,15 @@ const OPTIONS: readonly (readonly [what: string, config: object, words: string])
 ];
 
 describe.runIf(hasControlPlane())("bad input", () => {
-  let ground: OperatorGround;
+  const ground = useLastingGround();
   let place: OperatorPlace;
   beforeAll(async () => {
-    ground = await OperatorGround.open();
     place = await ground.place();
     await place.operator();
-    await place.apply([of("PikaCluster", "demo", small), table("default")]);
+    await place.apply([pikaCluster("demo", small), table("default")]);
     await place.ready("pikaclusters", "demo");
     await place.ready("pikatables", "default");
   }, 120_000);
-  afterAll(() => ground?.close(), 60_000);
 
   const secretPath = () => place.path("v1", "secrets", "password");
   const putSecret = async (data: object): Promise<void> => {
@@ -139,7 +132,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
   );
 
   test("a new cluster with an unknown option gets no child objects until the option is fixed", async () => {
-    await place.apply([of("PikaCluster", "new", { ...small, nodes: { replicas: 1, config: { cashBytes: 1 } } })]);
+    await place.apply([pikaCluster("new", { ...small, nodes: { replicas: 1, config: { cashBytes: 1 } } })]);
     await says("pikaclusters", "new", { type: "Stalled", reason: "InvalidSpec", words: "cashBytes" });
     // A second invalid spec must create no children either, although the cluster already has its id by then.
     await place.edit("pikaclusters", "new", { spec: { nodes: { config: { cashBytes: null, cacheBites: 1 } } } });
@@ -246,7 +239,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
     // Admission enforces a ResourceQuota only after the quota controller has filled in its status.
     const isCounted = async () => (await other.api.get<{ status?: { hard?: object } }>(path)).status?.hard;
     await waitFor(isCounted, { timeoutMs: LONG_MS, what: "the quota" });
-    await other.apply([of("PikaCluster", "demo", small)]);
+    await other.apply([pikaCluster("demo", small)]);
     await other.until("pikaclusters", "demo", { type: "Reconciling", status: "True", reason: "PodsRefused" });
     await other.api.delete(path);
     await other.ready("pikaclusters", "demo");
@@ -254,7 +247,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
       metadata: { labels: { "pod-security.kubernetes.io/enforce": "restricted" } },
     });
     const sidecars = [{ name: "root", image: "localhost/root", securityContext: { privileged: true } }];
-    await other.apply([of("PikaCluster", "rooted", { ...small, manager: { replicas: 1, podTemplate: { sidecars } } })]);
+    await other.apply([pikaCluster("rooted", { ...small, manager: { replicas: 1, podTemplate: { sidecars } } })]);
     await other.until("pikaclusters", "rooted", { type: "Reconciling", status: "True", reason: "PodsRefused" });
     await other.edit("pikaclusters", "rooted", { spec: { manager: { podTemplate: null } } });
     await other.ready("pikaclusters", "rooted");
@@ -272,7 +265,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
     });
     const isCounted = async () => (await other.api.get<{ status?: { hard?: object } }>(path)).status?.hard;
     await waitFor(isCounted, { timeoutMs: LONG_MS, what: "the quota" });
-    await other.apply([of("PikaCluster", "demo", small)]);
+    await other.apply([pikaCluster("demo", small)]);
     const reported = await other.until("pikaclusters", "demo", {
       type: "Ready",
       status: "Unknown",

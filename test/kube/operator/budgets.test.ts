@@ -3,11 +3,12 @@
  * The replacement needs `minAvailable` in place of `maxUnavailable`, and Kubernetes refuses a budget that has both.
  */
 
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { GROWING_CLASS } from "../ground/fake-volumes.ts";
-import { OperatorGround, type OperatorPlace } from "../ground/operator-ground.ts";
+import { useGround } from "../ground/ground-hooks.ts";
+import type { OperatorPlace } from "../ground/operator-ground.ts";
 
 const apiVersion = "pika.io/v1alpha1";
 const POLLING = { timeout: 30_000, interval: 200 };
@@ -16,18 +17,13 @@ const REPLACING = { storage: { ...FAST, replaceWith: FAST } };
 const RESTARTING = { config: { cacheBytes: "65Mi" } };
 
 describe.runIf(hasControlPlane())("the nodes' disruption budget", { timeout: 200_000 }, () => {
-  let ground: OperatorGround;
+  const ground = useGround();
   let place: OperatorPlace;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
   beforeEach(async () => {
     place = await ground.place({ hasVolumes: true, isPatient: true });
     place.kubelet.awaitsVolumes = true;
     await place.operator();
   });
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
 
   const edit = (spec: object) => place.edit("pikaclusters", "shop", { spec });
   const budgetPath = () => place.path("policy/v1", "poddisruptionbudgets", "shop-nodes");

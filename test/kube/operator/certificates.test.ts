@@ -4,14 +4,15 @@
  */
 
 import { X509Certificate } from "node:crypto";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { LateClock } from "../../support/clocks/late-clock.ts";
 import { TestCa } from "../../support/network/certificates.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { Deception } from "../ground/deceived-operator.ts";
-import { conditionOf, OperatorGround, readSpreadQuickstart } from "../ground/operator-ground.ts";
+import { useGround } from "../ground/ground-hooks.ts";
+import { conditionOf, readSpreadQuickstart } from "../ground/operator-ground.ts";
 import { untilRest } from "../ground/rest.ts";
 
 const DAY_MS = 86_400_000;
@@ -28,12 +29,7 @@ interface StatefulSet extends KubeObject {
 }
 
 describe.runIf(hasControlPlane())("the operator's internal certificates", () => {
-  let ground: OperatorGround;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
+  const ground = useGround();
 
   /** Starts the quickstart's cluster, waits until it is Ready, and returns helpers for its certificates. */
   const open = async () => {

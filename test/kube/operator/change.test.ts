@@ -1,12 +1,12 @@
 /** Tests the operator on a real API server while a running cluster is changed, suspended, deleted and recreated. */
 
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
-import { conditionOf, OperatorGround, readSpreadQuickstart } from "../ground/operator-ground.ts";
-
-type Place = Awaited<ReturnType<OperatorGround["place"]>>;
+import { useGround } from "../ground/ground-hooks.ts";
+import { pikaCluster } from "../ground/manifests.ts";
+import { conditionOf, type OperatorPlace, readSpreadQuickstart } from "../ground/operator-ground.ts";
 
 interface StatefulSet extends KubeObject {
   readonly spec: {
@@ -33,19 +33,14 @@ interface Claim extends KubeObject {
 }
 
 describe.runIf(hasControlPlane())("changes to a running cluster", () => {
-  let ground: OperatorGround;
-  let place: Place;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
+  const ground = useGround();
+  let place: OperatorPlace;
   beforeEach(async () => {
     place = await ground.place();
     await place.operator();
     await place.apply(readSpreadQuickstart());
     await place.ready("pikaclusters", "demo");
   }, 60_000);
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
 
   const podsOf = async (role: string): Promise<readonly Pod[]> => {
     const pods = await place.list<Pod>("v1", "pods");
@@ -144,12 +139,7 @@ describe.runIf(hasControlPlane())("changes to a running cluster", () => {
     );
     // Applying a manifest without `replicas` must keep the count that the autoscaler set.
     const withoutReplicas = { nodes: { config: { idleSeconds: 60 } }, etcd: { managed: { storage: { size: "4Gi" } } } };
-    const manifest = {
-      apiVersion: "pika.io/v1alpha1",
-      kind: "PikaCluster",
-      metadata: { name: "demo" },
-      spec: withoutReplicas,
-    };
+    const manifest = pikaCluster("demo", withoutReplicas);
     for (const fieldManager of ["gitops", "test-cluster"]) {
       await place.api.apply(path, manifest, fieldManager);
       const kept = await place.ready("pikaclusters", "demo");
@@ -225,14 +215,7 @@ describe.runIf(hasControlPlane())("changes to a running cluster", () => {
     const path = place.path("v1", "services");
     const spec = { ports: [{ port: 1 }], selector: { a: "b" } };
     await place.api.post(path, { apiVersion: "v1", kind: "Service", metadata: { name: "other" }, spec });
-    await place.apply([
-      {
-        apiVersion: "pika.io/v1alpha1",
-        kind: "PikaCluster",
-        metadata: { name: "other" },
-        spec: { nodes: { replicas: 1 } },
-      },
-    ]);
+    await place.apply([pikaCluster("other", { nodes: { replicas: 1 } })]);
     const conflict = await place.until("pikaclusters", "other", {
       type: "Reconciling",
       status: "True",

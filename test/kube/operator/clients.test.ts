@@ -3,31 +3,22 @@
  * The operator has the chart's RBAC permissions.
  */
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { textsOf } from "../../../operator/controllers/tls/certificate-reader.ts";
 import { TestCa } from "../../support/network/certificates.ts";
 import { base64 } from "../../support/operator/cluster-observations.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { useGround } from "../ground/ground-hooks.ts";
+import { pikaCluster, pikaResource, SMALL, secretWith } from "../ground/manifests.ts";
 import { OperatorAccount } from "../ground/operator-account.ts";
-import { conditionOf, OperatorGround } from "../ground/operator-ground.ts";
+import { conditionOf } from "../ground/operator-ground.ts";
 import { untilRest } from "../ground/rest.ts";
 
-const SMALL = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
 const TABLE = { clusterRef: { name: "demo" }, slots: 1, passwordSecretRef: { name: "password", key: "k" } };
 
-function secret(name: string, texts: Readonly<Record<string, string>>) {
-  const data = Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, base64(text)]));
-  return { apiVersion: "v1", kind: "Secret", metadata: { name }, data };
-}
-
 describe.runIf(hasControlPlane())("for applications", () => {
-  let ground: OperatorGround;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
+  const ground = useGround();
 
   test("a table's connection Secret is updated when the password, the certificate or the TLS mode changes", async () => {
     const place = await ground.place();
@@ -45,23 +36,17 @@ describe.runIf(hasControlPlane())("for applications", () => {
     const certify = async () => {
       const names = [`demo.${place.namespace}.svc`];
       const { ca, cert, key } = await (await TestCa.create("ca")).identity("demo", { names, untilDays: 90 });
-      await place.apply([secret("cert", { "ca.crt": ca, "tls.crt": cert, "tls.key": key })]);
+      await place.apply([secretWith("cert", { "ca.crt": ca, "tls.crt": cert, "tls.key": key })]);
       return ca;
     };
-    const ours = (kind: string, name: string, spec: object) => ({
-      apiVersion: "pika.io/v1alpha1",
-      kind,
-      metadata: { name },
-      spec: { ...spec },
-    });
     const editTls = (tls: object) => place.edit("pikaclusters", "demo", { spec: { tls } });
     const podIds = async () => (await place.list("v1", "pods")).map(({ metadata }) => metadata.uid);
     const modes = () => [...place.kubelet.topologies().values()].map((topology) => topology?.nodeConfig.tlsMode);
     await place.apply([
-      secret("password", { k: "p@ss/1" }),
-      secret("theirs", { a: "b" }),
-      ours("PikaCluster", "demo", { ...SMALL, tls: { mode: "Required", secretRef: { name: "cert" } } }),
-      ours("PikaTable", "orders", { ...TABLE, connectionSecret: "app" }),
+      secretWith("password", { k: "p@ss/1" }),
+      secretWith("theirs", { a: "b" }),
+      pikaCluster("demo", { ...SMALL, tls: { mode: "Required", secretRef: { name: "cert" } } }),
+      pikaResource("PikaTable", "orders", { ...TABLE, connectionSecret: "app" }),
     ]);
     await place.until("pikaclusters", "demo", { type: "Reconciling", status: "True", reason: "SecretNotFound" });
     const ca = await certify();
@@ -90,7 +75,7 @@ describe.runIf(hasControlPlane())("for applications", () => {
     expect((await read("demo-tls-clients"))?.["ca.crt"]).toBe(ca);
     await place.api.delete(place.path("v1", "secrets", "cert"));
     await has("app", "ca.crt", await certify());
-    await place.apply([secret("password", { k: "next" })]);
+    await place.apply([secretWith("password", { k: "next" })]);
     await has("app", "password", "next");
     // Simulate a Secret written by version 0.2.0, which lacks these two keys. The operator must add them.
     await place.api.patch(place.path("v1", "secrets", "app"), { data: { url: null, certificates: null } });

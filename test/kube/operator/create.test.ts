@@ -1,11 +1,12 @@
 /** Tests on a real API server that the operator turns manifests into a cluster in which every slot has a leader. */
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { THIS_RELEASE } from "../../../node/base/transitions.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
-import { conditionOf, OperatorGround, readExample } from "../ground/operator-ground.ts";
+import { useGround } from "../ground/ground-hooks.ts";
+import { conditionOf, readExample } from "../ground/operator-ground.ts";
 import { untilRest } from "../ground/rest.ts";
 
 interface StatefulSet extends KubeObject {
@@ -19,12 +20,7 @@ interface KubeEvent extends KubeObject {
 }
 
 describe.runIf(hasControlPlane())("creating a cluster", () => {
-  let ground: OperatorGround;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
+  const ground = useGround();
 
   test("the quickstart example becomes Ready without failure events, and the operator then stops writing to the API", async () => {
     const place = await ground.place({ isPatient: true });

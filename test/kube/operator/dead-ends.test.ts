@@ -1,11 +1,12 @@
 /** Tests on a real API server that the operator reports a user's mistakes, and that the user can undo them. */
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { GROWING_CLASS } from "../ground/fake-volumes.ts";
-import { conditionOf, type Manifest, OperatorGround, type OperatorPlace } from "../ground/operator-ground.ts";
+import { useGround } from "../ground/ground-hooks.ts";
+import { conditionOf, type Manifest, type OperatorPlace } from "../ground/operator-ground.ts";
 
 interface Claim extends KubeObject {
   readonly spec: {
@@ -48,12 +49,7 @@ async function untilMessage(place: OperatorPlace, type: string, wanted: RegExp):
 }
 
 describe.runIf(hasControlPlane())("remedies that the operator reports", () => {
-  let ground: OperatorGround;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
+  const ground = useGround();
 
   test("a cluster with a nonexistent StorageClass recovers once the name is corrected, without anyone deleting claims by hand", async () => {
     const place = await ground.place({ hasVolumes: true });

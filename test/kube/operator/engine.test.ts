@@ -3,11 +3,11 @@
  * A fake node reports the engine in its pod's `--engine` flag, or LevelDB without one.
  */
 
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { waitFor } from "../../support/wait-for.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import type { Pod } from "../ground/fake-kubelet.ts";
-import { OperatorGround } from "../ground/operator-ground.ts";
+import { useLastingGround } from "../ground/ground-hooks.ts";
 
 const API = "pika.io/v1alpha1";
 const RELEASE = { programVersion: "0.7.0", image: "localhost/pika:test", etcdImage: "localhost/etcd:test" };
@@ -17,11 +17,7 @@ function asksForRocks({ spec }: Pod): boolean {
 }
 
 describe.runIf(hasControlPlane())("the operator", () => {
-  let ground: OperatorGround;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterAll(() => ground?.close(), 60_000);
+  const ground = useLastingGround();
 
   test("converts nodes to RocksDB one at a time", async () => {
     const place = await ground.place();

@@ -9,10 +9,10 @@ import { hasHelm } from "../../chart/helm.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { pikaCluster, pikaTable } from "../ground/manifests.ts";
 import { OperatorAccount } from "../ground/operator-account.ts";
 import { conditionOf, OperatorGround, type OperatorPlace, type RunningOperator } from "../ground/operator-ground.ts";
 
-const API = "pika.io/v1alpha1";
 const WAIT_MS = 90_000;
 
 interface Service extends KubeObject {
@@ -56,15 +56,7 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
     account = await OperatorAccount.create(place, { values: { "rbac.readNodes": false } });
     operator = await place.operator({ credentials: account.credentials });
     const spec = { nodes: { replicas: 2 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
-    await place.apply([
-      { apiVersion: API, kind: "PikaCluster", metadata: { name: "demo" }, spec },
-      {
-        apiVersion: API,
-        kind: "PikaTable",
-        metadata: { name: "open" },
-        spec: { clusterRef: { name: "demo" }, slots: 2 },
-      },
-    ]);
+    await place.apply([pikaCluster("demo", spec), pikaTable("open", { slots: 2 })]);
     await place.ready("pikatables", "open");
     await place.ready("pikaclusters", "demo");
     pods = await listPods();

@@ -3,14 +3,21 @@
  * The operator must report each problem with that etcd, and recover once it is fixed.
  */
 
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { askEtcd, type Etcd, type EtcdTls, hasEtcd, startEtcd } from "../../support/managers/etcd.ts";
 import { EtcdMembersGround } from "../../support/managers/etcd-members.ts";
 import { TestCa } from "../../support/network/certificates.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
-import { type Condition, type Custom, conditionOf, type Manifest, OperatorGround } from "../ground/operator-ground.ts";
+import { useLastingGround } from "../ground/ground-hooks.ts";
+import {
+  type Condition,
+  type Custom,
+  conditionOf,
+  type Manifest,
+  type OperatorPlace,
+} from "../ground/operator-ground.ts";
 
 const API = "pika.io/v1alpha1";
 const PREFIX = "/pika/team/shared";
@@ -26,12 +33,9 @@ function shop(name: string, external: object): Manifest[] {
 }
 
 describe.runIf(hasControlPlane() && hasEtcd())("the operator with an external etcd", () => {
-  let ground: OperatorGround;
-  let place: Awaited<ReturnType<OperatorGround["place"]>>;
+  const ground = useLastingGround();
+  let place: OperatorPlace;
   const stops: (() => Promise<void>)[] = [];
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
   beforeEach(async () => {
     place = await ground.place();
     await place.operator();
@@ -40,7 +44,6 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an external et
     await ground.end();
     for (const stop of stops.splice(0)) await stop();
   }, 60_000);
-  afterAll(() => ground?.close());
 
   /** Prepares a single-member etcd without starting it. Start it with `bootstrap`, and restart it with `kill` and `start`. */
   const plainEtcd = async () => {

@@ -3,28 +3,22 @@
  * recreate each deleted child. Doing so must not restart a pod or lose a volume.
  */
 
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { secretIdOf } from "../../../node/base/auth/cluster-secret.ts";
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
-import { type Manifest, OperatorGround, type OperatorPlace } from "../ground/operator-ground.ts";
+import { useLastingGround } from "../ground/ground-hooks.ts";
+import { pikaCluster } from "../ground/manifests.ts";
+import type { Owned, Values } from "../ground/object-shapes.ts";
+import type { Manifest, OperatorPlace } from "../ground/operator-ground.ts";
 
-const cluster: Manifest = {
-  apiVersion: "pika.io/v1alpha1",
-  kind: "PikaCluster",
-  metadata: { name: "demo" },
-  spec: { nodes: { replicas: 2 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } },
-};
-
-interface Owned extends KubeObject {
-  readonly metadata: KubeObject["metadata"] & { readonly ownerReferences?: readonly { readonly uid: string }[] };
-}
-
-interface Values extends KubeObject {
-  readonly data?: Readonly<Record<string, string>>;
-}
+const cluster: Manifest = pikaCluster("demo", {
+  nodes: { replicas: 2 },
+  manager: { replicas: 1 },
+  etcd: { managed: { replicas: 1 } },
+});
 
 interface StatefulSet extends KubeObject {
   readonly metadata: KubeObject["metadata"] & { readonly generation: number };
@@ -109,16 +103,14 @@ const EDITS: readonly (readonly [what: string, child: Child, change: object])[] 
 ];
 
 describe.runIf(hasControlPlane())("manual changes to the operator's objects", () => {
-  let ground: OperatorGround;
+  const ground = useLastingGround();
   let place: OperatorPlace;
   beforeAll(async () => {
-    ground = await OperatorGround.open();
     place = await ground.place();
     await place.operator();
     await place.apply([cluster]);
     await place.ready("pikaclusters", "demo");
   }, 120_000);
-  afterAll(() => ground?.close(), 60_000);
 
   const read = <T extends KubeObject>(child: Child): Promise<T> => place.api.get<T>(place.path(...child));
   /** Reads a child without its status, and without any metadata other than labels and annotations. */

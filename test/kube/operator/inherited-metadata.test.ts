@@ -1,11 +1,12 @@
 /** Tests `spec.inheritedMetadata` on a real API server. The operator has the chart's RBAC permissions. */
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { useGround } from "../ground/ground-hooks.ts";
 import { OperatorAccount } from "../ground/operator-account.ts";
-import { OperatorGround, type OperatorPlace } from "../ground/operator-ground.ts";
+import type { OperatorPlace } from "../ground/operator-ground.ts";
 import { untilRest } from "../ground/rest.ts";
 import { untilRolledOut } from "../ground/revisions.ts";
 
@@ -40,12 +41,7 @@ async function objectsOf(place: OperatorPlace): Promise<Map<string, KubeObject["
 }
 
 describe.runIf(hasControlPlane())("inheritedMetadata", () => {
-  let ground: OperatorGround;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
+  const ground = useGround();
 
   test("is added, changed and removed on every object, and restarts no pod", async () => {
     const place = await ground.place();

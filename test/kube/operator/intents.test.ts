@@ -3,10 +3,12 @@
  * OpenAPI schemas. Defaults that the server adds, and values that it normalizes, must not count as drift.
  */
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { findDifference } from "../../../operator/kube/core/intent.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
-import { conditionOf, type Manifest, OperatorGround } from "../ground/operator-ground.ts";
+import { useGround } from "../ground/ground-hooks.ts";
+import { pikaCluster } from "../ground/manifests.ts";
+import { conditionOf, type Manifest } from "../ground/operator-ground.ts";
 import { untilRest } from "../ground/rest.ts";
 
 interface Schema {
@@ -153,35 +155,25 @@ const POD_TEMPLATE = {
   ],
 };
 
-const RICH: Manifest = {
-  apiVersion: "pika.io/v1alpha1",
-  kind: "PikaCluster",
-  metadata: { name: "demo" },
-  spec: {
-    nodes: {
-      replicas: 2,
-      zones: [{ name: "a" }, { name: "b" }],
-      podTemplate: POD_TEMPLATE,
-      storage: { size: "1024Mi" },
-    },
-    manager: { replicas: 1, podTemplate: POD_TEMPLATE },
-    etcd: { managed: { replicas: 1, podTemplate: POD_TEMPLATE } },
-    service: {
-      type: "LoadBalancer",
-      externalTrafficPolicy: "Local",
-      annotations: { "cloud.example/internal": "true" },
-    },
-    networkPolicy: { clients: [{ namespaceSelector: {} }, { ipBlock: { cidr: "10.0.0.0/8" } }] },
+const RICH: Manifest = pikaCluster("demo", {
+  nodes: {
+    replicas: 2,
+    zones: [{ name: "a" }, { name: "b" }],
+    podTemplate: POD_TEMPLATE,
+    storage: { size: "1024Mi" },
   },
-};
+  manager: { replicas: 1, podTemplate: POD_TEMPLATE },
+  etcd: { managed: { replicas: 1, podTemplate: POD_TEMPLATE } },
+  service: {
+    type: "LoadBalancer",
+    externalTrafficPolicy: "Local",
+    annotations: { "cloud.example/internal": "true" },
+  },
+  networkPolicy: { clients: [{ namespaceSelector: {} }, { ipBlock: { cidr: "10.0.0.0/8" } }] },
+});
 
 describe.runIf(hasControlPlane())("desired objects and the API server", () => {
-  let ground: OperatorGround;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
+  const ground = useGround();
 
   test.each(KINDS)(
     "drift detection matches list items by key for exactly those lists that the API server merges by key: %s %s.%s",

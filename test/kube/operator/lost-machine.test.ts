@@ -3,14 +3,15 @@
  * the chart's RBAC permissions.
  */
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test } from "vitest";
 import { hasHelm } from "../../chart/helm.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { GROWING_CLASS } from "../ground/fake-volumes.ts";
+import { useLastingGround } from "../ground/ground-hooks.ts";
 import { OperatorAccount } from "../ground/operator-account.ts";
-import { conditionOf, OperatorGround, type OperatorPlace, readSpreadQuickstart } from "../ground/operator-ground.ts";
+import { conditionOf, type OperatorPlace, readSpreadQuickstart } from "../ground/operator-ground.ts";
 
 const WAIT = { timeoutMs: 120_000 };
 const NODE = "demo-nodes-2";
@@ -23,16 +24,12 @@ function readClaim(place: OperatorPlace, pod: string): Promise<Claim | undefined
 }
 
 describe.runIf(hasControlPlane() && hasHelm())("a lost machine", { timeout: 3 * WAIT.timeoutMs }, () => {
-  let ground: OperatorGround;
+  const ground = useLastingGround();
   const cleanUps: (() => Promise<unknown>)[] = [];
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
   afterEach(async () => {
     await ground.end();
     for (const cleanUp of cleanUps.splice(0)) await cleanUp();
   }, 60_000);
-  afterAll(() => ground?.close());
 
   /**
    * Ties the pod's volume to one machine, and sets its reclaim policy to Delete.

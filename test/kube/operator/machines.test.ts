@@ -1,26 +1,23 @@
 /** Tests replica placement when several nodes share a machine, on a real API server and with the chart's RBAC permissions. */
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test } from "vitest";
 import { hasHelm } from "../../chart/helm.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { useLastingGround } from "../ground/ground-hooks.ts";
 import { OperatorAccount } from "../ground/operator-account.ts";
-import { conditionOf, OperatorGround, readExample } from "../ground/operator-ground.ts";
+import { conditionOf, readExample } from "../ground/operator-ground.ts";
 
 const WAIT_MS = 120_000;
 
 describe.runIf(hasControlPlane() && hasHelm())("nodes that share machines", { timeout: 3 * WAIT_MS }, () => {
-  let ground: OperatorGround;
+  const ground = useLastingGround();
   const cleanUps: (() => Promise<unknown>)[] = [];
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
   afterEach(async () => {
     await ground.end();
     for (const cleanUp of cleanUps.splice(0)) await cleanUp();
   }, 60_000);
-  afterAll(() => ground?.close());
 
   /**
    * Starts the quickstart's cluster on one machine per entry of `zones`.

@@ -10,6 +10,7 @@ import { waitFor } from "../../support/wait-for.ts";
 import { ControlPlane } from "../control-plane/control-plane.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasOwnControlPlane } from "../control-plane/shared-control-plane.ts";
+import { pikaCluster, pikaTable, SMALL } from "../ground/manifests.ts";
 import {
   conditionOf,
   type Manifest,
@@ -31,20 +32,7 @@ interface Definition {
   readonly spec: { readonly versions: readonly { readonly schema: { readonly openAPIV3Schema: Schema } }[] };
 }
 
-const small: readonly Manifest[] = [
-  {
-    apiVersion: API,
-    kind: "PikaCluster",
-    metadata: { name: "demo" },
-    spec: { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } },
-  },
-  {
-    apiVersion: API,
-    kind: "PikaTable",
-    metadata: { name: "default" },
-    spec: { clusterRef: { name: "demo" }, slots: 4 },
-  },
-];
+const small: readonly Manifest[] = [pikaCluster("demo", SMALL), pikaTable("default", { slots: 4 })];
 
 /** Returns a copy of the CRD with the extra field `spec.later`, and the extra value `Auto` for `clientRouting`. */
 function makeNewer(definition: Definition): Definition {

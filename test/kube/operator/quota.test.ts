@@ -3,30 +3,23 @@
  * it deletes a running pod, and must show Kubernetes' error message in the status.
  */
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { waitFor } from "../../support/wait-for.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
-import { conditionOf, type Manifest, OperatorGround } from "../ground/operator-ground.ts";
+import { useGround } from "../ground/ground-hooks.ts";
+import { pikaCluster } from "../ground/manifests.ts";
+import { conditionOf, type Manifest, type OperatorPlace } from "../ground/operator-ground.ts";
 
 /** The resource that the quota limits. Unlike with CPU or memory, such a quota still admits pods that do not request it. */
 const DISK = "ephemeral-storage";
 const asking = (size: string) => ({ podTemplate: { resources: { requests: { [DISK]: size } } } });
 const one = { replicas: 1 };
-const cluster = (nodes: object): Manifest => ({
-  apiVersion: "pika.io/v1alpha1",
-  kind: "PikaCluster",
-  metadata: { name: "shop" },
-  spec: { nodes: { ...one, ...nodes }, manager: one, etcd: { managed: one } },
-});
+const cluster = (nodes: object): Manifest =>
+  pikaCluster("shop", { nodes: { ...one, ...nodes }, manager: one, etcd: { managed: one } });
 
 describe.runIf(hasControlPlane())("the operator under a ResourceQuota that rejects pods", () => {
-  let ground: OperatorGround;
-  let place: Awaited<ReturnType<OperatorGround["place"]>>;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
+  const ground = useGround();
+  let place: OperatorPlace;
 
   const limit = async (size: string): Promise<void> => {
     const path = place.path("v1", "resourcequotas", "team");

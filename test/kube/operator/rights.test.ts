@@ -3,29 +3,21 @@
  * affected object's status, keep doing its other work, and recover once the permission is granted.
  */
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { hasHelm } from "../../chart/helm.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { useGround } from "../ground/ground-hooks.ts";
+import { pikaCluster, pikaTable, SMALL } from "../ground/manifests.ts";
 import { OperatorAccount } from "../ground/operator-account.ts";
-import { conditionOf, type Manifest, OperatorGround, type OperatorPlace } from "../ground/operator-ground.ts";
+import { conditionOf, type Manifest, type OperatorPlace } from "../ground/operator-ground.ts";
 import { sumOf } from "../runtime/operator-runtimes.ts";
 
 const TIMEOUT_MS = 180_000;
 
-const CLUSTER: Manifest = {
-  apiVersion: "pika.io/v1alpha1",
-  kind: "PikaCluster",
-  metadata: { name: "demo" },
-  spec: { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } },
-};
-const table = (spec: object): Manifest => ({
-  apiVersion: "pika.io/v1alpha1",
-  kind: "PikaTable",
-  metadata: { name: "orders" },
-  spec: { clusterRef: { name: "demo" }, slots: 4, ...spec },
-});
+const CLUSTER: Manifest = pikaCluster("demo", SMALL);
+const table = (spec: object): Manifest => pikaTable("orders", { slots: 4, ...spec });
 const secret = (name: string, value: string): Manifest & { readonly data: unknown } => ({
   apiVersion: "v1",
   kind: "Secret",
@@ -37,12 +29,7 @@ describe.runIf(hasControlPlane() && hasHelm())(
   "the operator with a missing permission",
   { timeout: TIMEOUT_MS },
   () => {
-    let ground: OperatorGround;
-    beforeAll(async () => {
-      ground = await OperatorGround.open();
-    }, 60_000);
-    afterEach(() => ground.end(), 60_000);
-    afterAll(() => ground?.close());
+    const ground = useGround();
 
     const start = async (place: OperatorPlace, account: OperatorAccount, home = place) => {
       const { credentials, wrapTransport } = account;

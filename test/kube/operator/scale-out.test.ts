@@ -1,22 +1,18 @@
 /** Tests on a real API server that the operator adds nodes automatically, up to `maxReplicas`. */
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
-import { conditionOf, OperatorGround } from "../ground/operator-ground.ts";
+import { useGround } from "../ground/ground-hooks.ts";
+import { conditionOf } from "../ground/operator-ground.ts";
 
 const GIB = 2 ** 30;
 const SPEC = { nodes: { replicas: 2, maxReplicas: 3 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
 const TABLE = { clusterRef: { name: "demo" }, slots: 8, replicas: 1 };
 
 describe.runIf(hasControlPlane())("maxReplicas", () => {
-  let ground: OperatorGround;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
+  const ground = useGround();
 
   test("a node is added when disks fill up, and stays until a user changes the node count", async () => {
     const place = await ground.place({ isPatient: true });

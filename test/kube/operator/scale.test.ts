@@ -1,15 +1,15 @@
 /** Tests on a real API server that the operator adds and removes nodes, and keeps or deletes their volumes. */
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
-import { conditionOf, type Manifest, OperatorGround } from "../ground/operator-ground.ts";
+import { useGround } from "../ground/ground-hooks.ts";
+import { pikaCluster, pikaTable } from "../ground/manifests.ts";
+import { conditionOf, type Manifest, type OperatorPlace } from "../ground/operator-ground.ts";
 import { ShortLife } from "../ground/short-life.ts";
-
-type Place = Awaited<ReturnType<OperatorGround["place"]>>;
 
 interface StatefulSet extends KubeObject {
   readonly spec: { readonly replicas: number };
@@ -22,35 +22,20 @@ function cluster(
   over: { readonly onScaleIn?: string; readonly zones?: readonly string[] } = {},
 ): Manifest {
   const { onScaleIn = "Retain", zones = [] } = over;
-  return {
-    apiVersion: "pika.io/v1alpha1",
-    kind: "PikaCluster",
-    metadata: { name: "demo" },
-    spec: {
-      nodes: { replicas, storage: { onScaleIn }, zones: zones.map((name) => ({ name })) },
-      manager: { replicas: 1 },
-      etcd: { managed: { replicas: 1 } },
-    },
-  };
+  return pikaCluster("demo", {
+    nodes: { replicas, storage: { onScaleIn }, zones: zones.map((name) => ({ name })) },
+    manager: { replicas: 1 },
+    etcd: { managed: { replicas: 1 } },
+  });
 }
 
 function table(name: string, over: object = {}): Manifest {
-  return {
-    apiVersion: "pika.io/v1alpha1",
-    kind: "PikaTable",
-    metadata: { name },
-    spec: { clusterRef: { name: "demo" }, slots: 8, ...over },
-  };
+  return pikaTable(name, { slots: 8, ...over });
 }
 
 describe.runIf(hasControlPlane())("adding and removing nodes", () => {
-  let ground: OperatorGround;
-  let place: Place;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
+  const ground = useGround();
+  let place: OperatorPlace;
 
   const open = async (...manifests: readonly Manifest[]): Promise<void> => {
     place = await ground.place();

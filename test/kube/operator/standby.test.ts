@@ -3,15 +3,16 @@
  * that a replicator would send. `make test-long PART=kube-standby` runs the real replicator.
  */
 
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, onTestFinished, test } from "vitest";
 import type { StandbyReport } from "../../../node/meta/api/standby-api.ts";
 import { hasHelm } from "../../chart/helm.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { useLastingGround } from "../ground/ground-hooks.ts";
+import { pikaCluster, pikaTable, SMALL } from "../ground/manifests.ts";
 import { OperatorAccount } from "../ground/operator-account.ts";
-import { conditionOf, type Manifest, OperatorGround } from "../ground/operator-ground.ts";
+import { conditionOf } from "../ground/operator-ground.ts";
 
-const SMALL = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
 const REPLICA_OF = { url: "s3://bucket/east", credentialsSecretRef: { name: "s3" } };
 const CREDENTIALS = {
   apiVersion: "v1",
@@ -22,24 +23,16 @@ const CREDENTIALS = {
 const SOURCE = { clusterId: "e".repeat(32), folder: "orders", slots: 4, hashSeed: "1".repeat(16) };
 const POLL = { timeout: 60_000 };
 
-function custom(kind: string, name: string, spec: object): Manifest {
-  return { apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec };
-}
-
 describe.runIf(hasControlPlane() && hasHelm())("a standby", { timeout: 180_000 }, () => {
-  let ground: OperatorGround;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterAll(() => ground?.close(), 60_000);
+  const ground = useLastingGround();
 
   test("can be promoted even after the Secret for its source's archive is lost", async () => {
     const place = await ground.place({ isPatient: true });
     const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
     await place.api.patch(`/api/v1/namespaces/${place.namespace}`, { metadata: { labels } });
     await place.operator({ credentials: (await OperatorAccount.create(place)).credentials });
-    const table = custom("PikaTable", "orders", { clusterRef: { name: "demo" }, replicaOf: REPLICA_OF });
-    await place.apply([custom("PikaCluster", "demo", SMALL), table]);
+    const table = pikaTable("orders", { replicaOf: REPLICA_OF });
+    await place.apply([pikaCluster("demo", SMALL), table]);
     const until = (type: string, status: string, reason: string) =>
       place.until("pikatables", "orders", { type, status, reason });
     const read = async (apiVersion: string, plural: string) => JSON.stringify(await place.list(apiVersion, plural));

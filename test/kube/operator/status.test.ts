@@ -4,7 +4,7 @@
  */
 
 import { createHash } from "node:crypto";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { NodeLoad, StatusReply } from "../../../node/meta/api/manager-api.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
@@ -12,15 +12,14 @@ import type { ManagerPort } from "../../../operator/controllers/manager-port.ts"
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { useGround } from "../ground/ground-hooks.ts";
 import {
   conditionOf,
   type Manifest,
-  OperatorGround,
+  type OperatorPlace,
   type RunningOperator,
   readSpreadQuickstart,
 } from "../ground/operator-ground.ts";
-
-type Place = Awaited<ReturnType<OperatorGround["place"]>>;
 
 interface KubeEvent extends KubeObject {
   readonly regarding: { readonly kind: string; readonly name: string };
@@ -32,8 +31,8 @@ const sha256 = (text: string) => createHash("sha256").update(text).digest("hex")
 const base64 = (text: string) => Buffer.from(text).toString("base64");
 
 describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
-  let ground: OperatorGround;
-  let place: Place;
+  const ground = useGround();
+  let place: OperatorPlace;
   let operator: RunningOperator;
   let areManagersDown = false;
   /** Whether to simulate a newly elected manager that has not heard from any node yet. */
@@ -62,9 +61,6 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
         return () => Promise.reject(new OperatingError("ManagerUnavailable", "no manager answered (in this test)"));
       },
     });
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
   beforeEach(async () => {
     place = await ground.place({ isPatient: true });
     areManagersDown = false;
@@ -74,8 +70,6 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     for (const table of ["default", "orders"]) await place.ready("pikatables", table);
     await place.ready("pikaclusters", "demo");
   }, 120_000);
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
 
   const topologies = (): readonly Topology[] =>
     [...place.kubelet.topologies().values()].filter((topology) => topology !== undefined);

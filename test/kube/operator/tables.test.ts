@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import { statfs, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { Redis } from "ioredis";
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFinished, test } from "vitest";
+import { beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import type { ManagerPort } from "../../../operator/controllers/manager-port.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
 import { canRun } from "../../support/not-run.ts";
@@ -12,43 +12,30 @@ import { ProcessCluster } from "../../support/processes/process-cluster.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { useGround } from "../ground/ground-hooks.ts";
+import { pikaCluster, pikaTable } from "../ground/manifests.ts";
 import {
   type Custom,
   conditionOf,
   type Manifest,
-  OperatorGround,
+  type OperatorPlace,
   type RunningOperator,
 } from "../ground/operator-ground.ts";
 
 const apiVersion = "pika.io/v1alpha1";
 /** The highest `diskWatermarkBytes` that a node accepts. With it, any disk below 1 TiB counts as full. */
 const WATERMARK_BYTES = 2 ** 40;
-const table = (name: string, spec: object = {}): Manifest => ({
-  apiVersion,
-  kind: "PikaTable",
-  metadata: { name },
-  spec: { clusterRef: { name: "demo" }, slots: 4, ...spec },
-});
-const cluster: Manifest = {
-  apiVersion,
-  kind: "PikaCluster",
-  metadata: { name: "demo" },
-  spec: { nodes: { replicas: 2 } },
-};
+const table = (name: string, spec: object = {}): Manifest => pikaTable(name, { slots: 4, ...spec });
+const cluster: Manifest = pikaCluster("demo", { nodes: { replicas: 2 } });
 
 describe.runIf(hasControlPlane())("PikaTables", () => {
-  let ground: OperatorGround;
-  let place: Awaited<ReturnType<OperatorGround["place"]>>;
+  const ground = useGround();
+  let place: OperatorPlace;
   let operator: RunningOperator;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
   beforeEach(async () => {
     place = await ground.place();
     operator = await place.operator();
   });
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
 
   const askManager = async <T>(question: (client: ManagerClient) => Promise<T>): Promise<T> => {
     const { data } = await place.api.get<{ data: { secret: string } }>(place.path("v1", "secrets", "demo-secret"));

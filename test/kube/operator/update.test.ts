@@ -3,7 +3,7 @@
  * These tests use small clusters, and change.test.ts has the larger ones.
  */
 
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { THIS_RELEASE } from "../../../node/base/transitions.ts";
 import type { PrepareRestartReply } from "../../../node/meta/api/restarts-api.ts";
 import type { ManagerPort } from "../../../operator/controllers/manager-port.ts";
@@ -13,10 +13,11 @@ import { waitFor } from "../../support/wait-for.ts";
 import { isDryRun } from "../control-plane/dry-run.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
-import { conditionOf, type Manifest, OperatorGround, type RunningOperator } from "../ground/operator-ground.ts";
+import { useGround } from "../ground/ground-hooks.ts";
+import { pikaCluster, pikaTable } from "../ground/manifests.ts";
+import { conditionOf, type Manifest, type OperatorPlace, type RunningOperator } from "../ground/operator-ground.ts";
 import { untilRolledOut } from "../ground/revisions.ts";
 
-const API = "pika.io/v1alpha1";
 const VERSION = "99.0.0";
 const NEXT = { programVersion: VERSION, image: "mirror/pika@sha256:22", etcdImage: "mirror/etcd:next" };
 
@@ -27,31 +28,18 @@ interface Pod extends KubeObject {
 /** Returns the manifests of a cluster with one manager and one etcd member, and of one table. */
 function shop(nodes: object, table: object): Manifest[] {
   const spec = { nodes, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
-  return [
-    { apiVersion: API, kind: "PikaCluster", metadata: { name: "shop" }, spec },
-    {
-      apiVersion: API,
-      kind: "PikaTable",
-      metadata: { name: "orders" },
-      spec: { clusterRef: { name: "shop" }, slots: 4, ...table },
-    },
-  ];
+  return [pikaCluster("shop", spec), pikaTable("orders", { clusterRef: { name: "shop" }, slots: 4, ...table })];
 }
 
 describe.runIf(hasControlPlane())("rolling restarts", () => {
-  let ground: OperatorGround;
-  let place: Awaited<ReturnType<OperatorGround["place"]>>;
+  const ground = useGround();
+  let place: OperatorPlace;
   let operator: RunningOperator;
   let editCount = 0;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
   beforeEach(async () => {
     place = await ground.place();
     operator = await place.operator();
   });
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
 
   const begin = async (nodes: object, table: object): Promise<void> => {
     await place.apply(shop(nodes, table));

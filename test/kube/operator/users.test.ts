@@ -1,24 +1,18 @@
 /** Tests users, their Secrets, quotas and cert-manager Certificates on a real API server, with the chart's RBAC permissions. */
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { sha256 } from "../../../node/base/auth/mac.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { textsOf } from "../../../operator/controllers/tls/certificate-reader.ts";
 import { TestCa } from "../../support/network/certificates.ts";
-import { base64 } from "../../support/operator/cluster-observations.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
+import { useGround } from "../ground/ground-hooks.ts";
+import { pikaCluster, pikaResource, pikaTable, SMALL, secretWith } from "../ground/manifests.ts";
 import { OperatorAccount } from "../ground/operator-account.ts";
-import {
-  type Custom,
-  conditionOf,
-  OperatorGround,
-  type OperatorPlace,
-  readExample,
-} from "../ground/operator-ground.ts";
+import { type Custom, conditionOf, type OperatorPlace, readExample } from "../ground/operator-ground.ts";
 import { untilRest } from "../ground/rest.ts";
 
-const SMALL = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
 const CERTIFICATE_CRD = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/certificates.cert-manager.io";
 
 /** A minimal stand-in for cert-manager's CRD, which is enough to store a Certificate and its status. */
@@ -42,17 +36,6 @@ const CERTIFICATE_DEFINITION = {
   },
 };
 
-function secret(name: string, texts: Readonly<Record<string, string>>) {
-  const data = Object.fromEntries(Object.entries(texts).map(([key, text]) => [key, base64(text)]));
-  return { apiVersion: "v1", kind: "Secret", metadata: { name }, data };
-}
-
-const ours = (kind: string, name: string, spec: object) => ({
-  apiVersion: "pika.io/v1alpha1",
-  kind,
-  metadata: { name },
-  spec,
-});
 const user = (name: string, rules = "+@read ~*") => ({
   name,
   rules,
@@ -71,12 +54,7 @@ function becomes(read: () => unknown, value: unknown): Promise<void> {
 }
 
 describe.runIf(hasControlPlane())("users and certificates", () => {
-  let ground: OperatorGround;
-  beforeAll(async () => {
-    ground = await OperatorGround.open();
-  }, 60_000);
-  afterEach(() => ground.end(), 60_000);
-  afterAll(() => ground?.close());
+  const ground = useGround();
 
   test("the users in spec.users reach the nodes, get connection Secrets, and can be removed", async () => {
     const place = await ground.place();
@@ -93,9 +71,9 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
       connectionSecret: "app",
     };
     await place.apply([
-      ...[secret("orders", { k: "t" }), secret("ann", { k: "a" }), secret("bob", { k: "b" })],
-      ours("PikaCluster", "demo", SMALL),
-      ours("PikaTable", "orders", {
+      ...[secretWith("orders", { k: "t" }), secretWith("ann", { k: "a" }), secretWith("bob", { k: "b" })],
+      pikaCluster("demo", SMALL),
+      pikaResource("PikaTable", "orders", {
         ...spec,
         users: [user("ann"), { ...user("bob"), readFrom: "Local" }],
         quota: { maxBytes: "1G" },
@@ -114,8 +92,8 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     ]);
 
     await place.apply([
-      secret("ann", { k: "a2", "k-previous": "a" }),
-      secret("orders", { k: "t2", "k-previous": "t" }),
+      secretWith("ann", { k: "a2", "k-previous": "a" }),
+      secretWith("orders", { k: "t2", "k-previous": "t" }),
     ]);
     await becomes(() => login("ann-app"), "redis://orders_ann:a2");
     expect((await readSecret(place, "ann-app"))?.["combined-password"]).toBe("pika~orders_ann~a2");
@@ -170,8 +148,8 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     };
     const quotaOf = () => [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])][0]?.quota;
     await place.apply([
-      ours("PikaCluster", "demo", { ...SMALL, nodes: { replicas: 1, storage: { size: "1.5Gi" } } }),
-      ours("PikaTable", "orders", { clusterRef: { name: "demo" }, slots: 1 }),
+      pikaCluster("demo", { ...SMALL, nodes: { replicas: 1, storage: { size: "1.5Gi" } } }),
+      pikaTable("orders", { slots: 1 }),
     ]);
     await place.ready("pikatables", "orders");
     const quota = { maxBytes: "1.5Gi", evictionPolicy: "allkeys-lru", maxOpsPerSecond: 9 };
@@ -194,9 +172,9 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     await place.operator();
     const table = () => [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])][0];
     await place.apply([
-      ...[secret("ann", { k: "a" }), secret("bob", { k: "b" })],
-      ours("PikaCluster", "demo", { ...SMALL, backup: { url: "s3://b", schedule: "0 3 * * *" } }),
-      ours("PikaTable", "orders", { clusterRef: { name: "demo" }, slots: 1, users: [user("ann"), user("bob")] }),
+      ...[secretWith("ann", { k: "a" }), secretWith("bob", { k: "b" })],
+      pikaCluster("demo", { ...SMALL, backup: { url: "s3://b", schedule: "0 3 * * *" } }),
+      pikaTable("orders", { slots: 1, users: [user("ann"), user("bob")] }),
     ]);
     await place.ready("pikatables", "orders");
     await place.ready("pikaclusters", "demo");
@@ -230,10 +208,10 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     });
     const spec = { clusterRef: { name: "demo" }, slots: 1, users: [user("ann"), user("bob")] };
     await place.apply([
-      secret("ann", { k: "a" }),
-      secret("bob", { k: "b" }),
-      ours("PikaCluster", "demo", SMALL),
-      ours("PikaTable", "orders", spec),
+      secretWith("ann", { k: "a" }),
+      secretWith("bob", { k: "b" }),
+      pikaCluster("demo", SMALL),
+      pikaResource("PikaTable", "orders", spec),
     ]);
     await becomes(async () => (await readSecret(place, "bob-app"))?.username, "orders_bob");
     const refused = await place.until("pikatables", "orders", {
@@ -279,9 +257,9 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     const caSecretRef = { name: "cert", key: "ca.crt" };
     const tls = { mode: "Required", secretRef: { name: "cert" }, clientCertificates: { caSecretRef } };
     await place.apply([
-      secret("cert", { "ca.crt": ca, "tls.crt": cert, "tls.key": key }),
-      ours("PikaCluster", "demo", { ...SMALL, tls }),
-      ours("PikaTable", "orders", { clusterRef: { name: "demo" }, slots: 1, restore: { url: "s3://bucket" } }),
+      secretWith("cert", { "ca.crt": ca, "tls.crt": cert, "tls.key": key }),
+      pikaCluster("demo", { ...SMALL, tls }),
+      pikaTable("orders", { slots: 1, restore: { url: "s3://bucket" } }),
     ]);
     const refused = await place.until("pikatables", "orders", {
       type: "Stalled",
@@ -293,7 +271,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     await place.until("pikatables", "orders", { type: "Reconciling", status: "True", reason: "SecretNotFound" });
     const jobs = async () => JSON.stringify(await place.list("batch/v1", "jobs"));
     expect(await jobs()).toBe("[]");
-    await place.apply([secret("own", { "tls.crt": cert, "tls.key": key })]);
+    await place.apply([secretWith("own", { "tls.crt": cert, "tls.key": key })]);
     await becomes(jobs, expect.stringContaining("--target-cert-file"));
   }, 240_000);
 
@@ -317,7 +295,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
         clientCertificates: { caSecretRef: { name: "clients", key: "ca" } },
       };
       await place.api.delete(CERTIFICATE_CRD).catch(() => undefined);
-      await place.apply([secret("clients", { ca: clients.ca }), ours("PikaCluster", "demo", { ...SMALL, tls })]);
+      await place.apply([secretWith("clients", { ca: clients.ca }), pikaCluster("demo", { ...SMALL, tls })]);
       expect(await waitsFor("Forbidden")).toMatch(/^spec.tls.certManager: .*rbac.certManager/);
       await account.grant({ values: { "rbac.certManager": true } });
       await wake();
@@ -341,7 +319,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
       await place.api.patch(`${path}/status`, {
         status: { conditions: [{ type: "Ready", status: "True", observedGeneration: 1 }] },
       });
-      await place.apply([secret("demo-tls-issued", { "ca.crt": ca, "tls.crt": cert, "tls.key": key })]);
+      await place.apply([secretWith("demo-tls-issued", { "ca.crt": ca, "tls.crt": cert, "tls.key": key })]);
       expect((await place.ready("pikaclusters", "demo")).status?.tls).toMatchObject({
         certificateName: "demo-clients",
         clients: { mode: "Required", host: `demo.${place.namespace}.svc.cluster.local`, requiresCertificate: true },

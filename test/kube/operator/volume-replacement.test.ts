@@ -8,6 +8,7 @@ import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { GROWING_CLASS } from "../ground/fake-volumes.ts";
+import { replacing } from "../ground/manifests.ts";
 import { OperatorAccount } from "../ground/operator-account.ts";
 import { conditionOf, OperatorGround, type OperatorPlace, type RunningOperator } from "../ground/operator-ground.ts";
 
@@ -29,10 +30,6 @@ const FAST = `${GROWING_CLASS}-fast`;
 const FAST_CLAIMS = `${FAST}.storageclass.storage.k8s.io/persistentvolumeclaims`;
 const original = (size: string) => ({ storage: { storageClassName: GROWING_CLASS, size, replaceWith: null } });
 const REVERT = { nodes: original("10Gi"), etcd: { managed: original("2Gi") } };
-
-function replacing(storageClassName: string, size: string): object {
-  return { storage: { storageClassName, size, replaceWith: { storageClassName, size } } };
-}
 
 const edit = (place: OperatorPlace, spec: object) => place.edit("pikaclusters", "demo", { spec });
 const listClaims = (place: OperatorPlace) => place.list<Claim>("v1", "persistentvolumeclaims");

@@ -6,6 +6,7 @@ import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { GROWING_CLASS } from "../ground/fake-volumes.ts";
+import { pikaCluster } from "../ground/manifests.ts";
 import { conditionOf, OperatorGround } from "../ground/operator-ground.ts";
 import { untilRest } from "../ground/rest.ts";
 
@@ -39,16 +40,11 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
     await place.operator();
     const storage = { size: "1Gi", storageClassName };
     await place.apply([
-      {
-        apiVersion: "pika.io/v1alpha1",
-        kind: "PikaCluster",
-        metadata: { name: "demo" },
-        spec: {
-          nodes: { replicas: 1, storage },
-          manager: { replicas: 1 },
-          etcd: { managed: { replicas: 1, storage: { size: "1Gi", storageClassName: GROWING_CLASS } } },
-        },
-      },
+      pikaCluster("demo", {
+        nodes: { replicas: 1, storage },
+        manager: { replicas: 1 },
+        etcd: { managed: { replicas: 1, storage: { size: "1Gi", storageClassName: GROWING_CLASS } } },
+      }),
     ]);
     await place.ready("pikaclusters", "demo");
     const claim = () => place.api.get<Claim>(place.path("v1", "persistentvolumeclaims", "data-demo-nodes-0"));
@@ -86,16 +82,11 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
     report(200);
     const operator = await place.operator();
     await place.apply([
-      {
-        apiVersion: "pika.io/v1alpha1",
-        kind: "PikaCluster",
-        metadata: { name: "demo" },
-        spec: {
-          nodes: { replicas: 1, storage: { size: "200Mi", maxSize: "400Mi", storageClassName } },
-          manager: { replicas: 1 },
-          etcd: { managed: { replicas: 1, storage: { size: "1Gi", storageClassName: GROWING_CLASS } } },
-        },
-      },
+      pikaCluster("demo", {
+        nodes: { replicas: 1, storage: { size: "200Mi", maxSize: "400Mi", storageClassName } },
+        manager: { replicas: 1 },
+        etcd: { managed: { replicas: 1, storage: { size: "1Gi", storageClassName: GROWING_CLASS } } },
+      }),
     ]);
     const blocked = (reason: string) =>
       place.until("pikaclusters", "demo", { type: "VolumeGrowthBlocked", status: "True", reason });

@@ -2,9 +2,10 @@
 
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { importBetween, makeFolder, openEnd, startRedis, type TestEnd } from "../../support/backup/import-bench.ts";
+import { importBetween, openEnd, startRedis, type TestEnd } from "../../support/backup/import-bench.ts";
 import { exportFile } from "../../support/backup/rdb-files.ts";
 import { openNode } from "../../support/nodes/open-nodes.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 const DATABASES = Array.from({ length: 16 }, (_, number) => String(number));
 

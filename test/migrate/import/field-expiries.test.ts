@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import {
   importBetween,
-  makeFolder,
   type Rewrite,
   startProxy,
   startRedis,
@@ -24,6 +23,7 @@ import {
   time,
 } from "../../support/backup/rdb-files.ts";
 import { hasNewerServers, NEWER_SERVERS, programOf, startNewer } from "../../support/redis/field-servers.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 const SIZES = { small: 6, large: 1500 };
 /** Makes every value look too large for DUMP. */

@@ -4,15 +4,9 @@ import { expect, test } from "vitest";
 import { runFileImport } from "../../../migrate/rdb/run-file-import.ts";
 import type { TableQuota } from "../../../node/meta/tables/table-quota.ts";
 import { createDeps, newStateFile } from "../../support/backup/follow-bench.ts";
-import {
-  importBetween,
-  makeFolder,
-  openEnd,
-  type Rewrite,
-  startProxy,
-  startRedis,
-} from "../../support/backup/import-bench.ts";
+import { importBetween, openEnd, type Rewrite, startProxy, startRedis } from "../../support/backup/import-bench.ts";
 import { openNodes } from "../../support/nodes/open-nodes.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 const CACHE: TableQuota = { maxBytes: 100_000, evictionPolicy: "allkeys-lru" };
 

@@ -10,8 +10,9 @@ import { identify } from "../../../operator/redis/survey.ts";
 import { compare } from "../../support/backup/compare-bench.ts";
 import { startFeed } from "../../support/backup/feed-bench.ts";
 import { finish, follow } from "../../support/backup/follow-bench.ts";
-import { importBetween, makeFolder, startProxy, startRedis, startTable } from "../../support/backup/import-bench.ts";
+import { importBetween, startProxy, startRedis, startTable } from "../../support/backup/import-bench.ts";
 import { freePort } from "../../support/free-port.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 test("an import rereads its password file at each login, and retries until the file has the rotated password", async () => {

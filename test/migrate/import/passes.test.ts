@@ -3,14 +3,8 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import {
-  importBetween,
-  makeFolder,
-  type Rewrite,
-  readAll,
-  startProxy,
-  startRedis,
-} from "../../support/backup/import-bench.ts";
+import { importBetween, type Rewrite, readAll, startProxy, startRedis } from "../../support/backup/import-bench.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 const numbered = (count: number) => Array.from({ length: count }, (_, i) => String(i));
 const asString = (name: string) => [name, "new"];

@@ -8,8 +8,9 @@ import { SystemClock } from "../../../node/base/clock.ts";
 import { readAddress } from "../../../operator/redis/address.ts";
 import { Server } from "../../../operator/redis/server.ts";
 import { identify } from "../../../operator/redis/survey.ts";
-import { importBetween, makeFolder, readAll, startProxy, startRedis } from "../../support/backup/import-bench.ts";
+import { importBetween, readAll, startProxy, startRedis } from "../../support/backup/import-bench.ts";
 import { asPika } from "../../support/redis/pika-stand-in.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 test.each(["one run", "a new run for each page"])(
   "KeyPages lists each key of a Pika server exactly once, in %s",

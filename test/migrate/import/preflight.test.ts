@@ -3,9 +3,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { importBetween, makeFolder, startProxy, startRedis, startTable } from "../../support/backup/import-bench.ts";
+import { importBetween, startProxy, startRedis, startTable } from "../../support/backup/import-bench.ts";
 import { freePort } from "../../support/free-port.ts";
 import { TestCa } from "../../support/network/certificates.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 test("an import refuses an unsuitable source or target with the reason, and copies nothing", async () => {
   const [redis, other, table] = await Promise.all([startRedis(), startRedis(), startTable()]);

@@ -10,7 +10,6 @@ import { Server } from "../../../operator/redis/server.ts";
 import { identify } from "../../../operator/redis/survey.ts";
 import {
   importBetween,
-  makeFolder,
   type Rewrite,
   readAll,
   startProxy,
@@ -21,6 +20,7 @@ import { fillSmall, numbered, readEverything } from "../../support/backup/rdb-da
 import { exportFile, importFile } from "../../support/backup/rdb-files.ts";
 import { Harness } from "../../support/nodes/server-harness.ts";
 import { seedOr } from "../../support/random-budget.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 const SEED = seedOr(1);
 /**

@@ -9,7 +9,8 @@ import { runExport } from "../../../migrate/rdb/run-export.ts";
 import { runFileImport } from "../../../migrate/rdb/run-file-import.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import type { ImportDeps } from "../../../operator/redis/patience.ts";
-import { importBetween, makeFolder, startProxy, startRedis, startTable } from "../../support/backup/import-bench.ts";
+import { importBetween, startProxy, startRedis, startTable } from "../../support/backup/import-bench.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 const MIB = 1024 * 1024;
 const asUser = (url: string) => url.replace("//", "//app:pw@");

@@ -4,7 +4,6 @@ import { expect, test } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
 import {
   importBetween,
-  makeFolder,
   type Rewrite,
   readAll,
   startProxy,
@@ -16,6 +15,7 @@ import { drawValue } from "../../support/commands/random-values.ts";
 import { freePort } from "../../support/free-port.ts";
 import { seedOr } from "../../support/random-budget.ts";
 import { asPika } from "../../support/redis/pika-stand-in.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const SEED = seedOr(1);

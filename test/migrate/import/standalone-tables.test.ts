@@ -18,7 +18,6 @@ const table = { clientRouting: "standalone" } as const;
 /** Three nodes that announce their real ports. */
 async function startSpread() {
   const cluster = await startThreeNodes();
-  onTestFinished(() => cluster.stop());
   cluster.changeTable("default", { clientRouting: "Standalone" });
   const { topology, nodes } = cluster;
   const announced = [...topology.value.nodes.values()].map((node, i) => ({
@@ -63,7 +62,6 @@ test("an import still reads the target's leaders if the table becomes Standalone
 
 test("a Standalone table can be a source even if its read-only user may not list the nodes", async () => {
   const cluster = await startThreeNodes();
-  onTestFinished(() => cluster.stop());
   cluster.changeTable("orders", { clientRouting: "Standalone" });
   cluster.declare("orders", "reader", "+@read +info ~*");
   const url = `redis://orders_reader:pw@127.0.0.1:${cluster.node(0).port}`;

@@ -3,8 +3,9 @@
 import { copyFileSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { makeFolder, startRedis, startTable, type TestEnd } from "../../support/backup/import-bench.ts";
+import { startRedis, startTable, type TestEnd } from "../../support/backup/import-bench.ts";
 import { importFile, saveFile } from "../../support/backup/rdb-files.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const REMEDY = /To get all data, start redis-server/;

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { NameSet } from "../../../migrate/rdb/name-set.ts";
 import { Prng } from "../../../node/base/prng.ts";
-import { makeFolder } from "../../support/backup/import-bench.ts";
 import { seedOr } from "../../support/random-budget.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 const SEED = seedOr(1);
 

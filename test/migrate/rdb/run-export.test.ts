@@ -6,18 +6,12 @@ import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
 import { hasDisputedEntry } from "../../../migrate/import/disputed-entries.ts";
-import {
-  makeFolder,
-  type Rewrite,
-  readAll,
-  startProxy,
-  startRedis,
-  startTable,
-} from "../../support/backup/import-bench.ts";
+import { type Rewrite, readAll, startProxy, startRedis, startTable } from "../../support/backup/import-bench.ts";
 import { FAR_MS, fillLarge, fillSmall, numbered, readEverything } from "../../support/backup/rdb-data.ts";
 import { exportFile, importFile, startFrom } from "../../support/backup/rdb-files.ts";
 import { seedOr } from "../../support/random-budget.ts";
 import { asPika } from "../../support/redis/pika-stand-in.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 const SEED = seedOr(1);
 const newPath = () => join(makeFolder(), "dump.rdb");

@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { zstdCompressSync } from "node:zlib";
 import { beforeAll, describe, expect, test } from "vitest";
 import {
-  makeFolder,
   readAll,
   startProgram,
   startProxy,
@@ -33,6 +32,7 @@ import { condaProgramPath, hasMicromamba, installCondaProgram, MICROMAMBA_ADVICE
 import { freePort } from "../../support/free-port.ts";
 import { canRun } from "../../support/not-run.ts";
 import { seedOr } from "../../support/random-budget.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const SEED = seedOr(1);

@@ -4,9 +4,10 @@ import { createHash } from "node:crypto";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { makeFolder, startProxy, startTable } from "../../support/backup/import-bench.ts";
+import { startProxy, startTable } from "../../support/backup/import-bench.ts";
 import { numbered } from "../../support/backup/rdb-data.ts";
 import { importFile, key, rdbFile, saveFile, text } from "../../support/backup/rdb-files.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 const digestOf = (name: string) => createHash("sha256").update(name).digest("hex");
 const PLAIN = rdbFile(

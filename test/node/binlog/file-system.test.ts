@@ -1,14 +1,13 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { NodeFileSystem } from "../../../node/binlog/file-system.ts";
 import { describeFileSystem } from "../../contract/file-system.contract.ts";
 import { MemoryFileSystem } from "../../support/storage/memory-file-system.ts";
+import { makeSuiteFolder } from "../../support/temporary-folder.ts";
 
-const root = mkdtempSync(join(tmpdir(), "files-"));
+const root = makeSuiteFolder();
 let count = 0;
-afterAll(() => rmSync(root, { recursive: true }));
 
 describeFileSystem("NodeFileSystem", () => ({
   files: new NodeFileSystem(),

@@ -1,7 +1,6 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, inject, onTestFinished, test } from "vitest";
+import { expect, inject, test } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
 import { Pace } from "../../../node/base/time/pace.ts";
 import { TimeAccount } from "../../../node/base/time/time-account.ts";
@@ -11,6 +10,7 @@ import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
 import { budget } from "../../support/random-budget.ts";
 import { flipBit } from "../../support/storage/disk-stores.ts";
 import { appendSet, TestLog } from "../../support/storage/test-log.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 test("checkSegment detects a flipped bit, in small records and in records larger than its read buffer", async () => {
   const random = new Prng(inject("seed"));
@@ -22,8 +22,7 @@ test("checkSegment detects a flipped bit, in small records and in records larger
   const written = log.index.segments.at(-1) as Segment;
   const bytes = Buffer.alloc(written.sizeBytes);
   disk.files.open(written.path, "read").read(bytes, 0);
-  const directory = mkdtempSync(join(tmpdir(), "pika-segment-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = makeFolder();
   const segment = { ...written, path: join(directory, "segment") };
   const check = () => checkSegment(segment, async () => {}, new Pace(new TimeAccount(new VirtualClock()), "check"));
   await expect(check()).resolves.toBeUndefined();

@@ -11,7 +11,7 @@ import { type KeyLock, KeyLocks } from "../../../node/shard/long-runs/key-locks.
 import { SteppedRun } from "../../../node/shard/long-runs/stepped-run.ts";
 import type { RespClient } from "../../support/clients/resp-client.ts";
 import { command } from "../../support/clients/resp-client.ts";
-import { Harness } from "../../support/nodes/server-harness.ts";
+import { startHarness } from "../../support/nodes/server-harness.ts";
 import { elements } from "../../support/storage/test-run.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
@@ -21,11 +21,10 @@ const ADD = command("ZUNIONSTORE", "{b}total", "2", "{b}total", "{b}today");
 const STORED = `:${COUNT}\r\n`;
 
 async function start(node: number) {
-  const harness = await new Harness({
+  const harness = await startHarness({
     nodeCount: 2,
     tables: [{ name: "default", slots: 4, leaders: "Together" }],
-  }).start();
-  onTestFinished(() => harness.stop());
+  });
   const other = await harness.client(0);
   await other.send(command("ZADD", "{b}today", ...elements(COUNT, (i) => [1, i]).map(String))).expect(STORED);
   const gate = Promise.withResolvers<void>();

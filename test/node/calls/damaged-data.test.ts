@@ -12,12 +12,13 @@ import {
 } from "../../../node/engine/format/key-codec.ts";
 import type { SlotSpace } from "../../../node/engine/slot-space.ts";
 import type { StoreRange } from "../../../node/engine/store/store.ts";
-import { importBetween, makeFolder, openEnd, startRedis, startTable } from "../../support/backup/import-bench.ts";
+import { importBetween, openEnd, startRedis, startTable } from "../../support/backup/import-bench.ts";
 import { exportFile, importFile } from "../../support/backup/rdb-files.ts";
 import { LiveNode, type LiveNodeOptions } from "../../support/nodes/live-node.ts";
 import { numberedKeys } from "../../support/nodes/ordered-nodes.ts";
 import { DAMAGE_TEXT, damageEntries } from "../../support/storage/damaged-store.ts";
 import { TestDisk } from "../../support/storage/test-data-plane.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 type Commands = readonly (readonly string[])[];

@@ -1,8 +1,8 @@
-import { afterEach, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { tableId } from "../../../node/meta/ids.ts";
 import { hashLayout, slotOf } from "../../../node/meta/slot.ts";
 import { command } from "../../support/clients/resp-client.ts";
-import { Harness } from "../../support/nodes/server-harness.ts";
+import { type Harness, startHarness } from "../../support/nodes/server-harness.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const TABLE = tableId(1);
@@ -12,13 +12,12 @@ const multi = (...commands: string[]) => command("MULTI") + commands.join("") + 
 const queued = (count: number) => `+OK\r\n${"+QUEUED\r\n".repeat(count)}`;
 
 let harness: Harness;
-afterEach(() => harness.stop());
 
 async function start() {
-  harness = await new Harness({
+  harness = await startHarness({
     nodeCount: 2,
     tables: [{ name: "default", slots: SLOTS, leaders: "Together" }],
-  }).start();
+  });
   expect(new Set(["a", "b", "c"].map(slotOfName)).size).toBe(3);
 }
 

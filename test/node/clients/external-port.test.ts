@@ -34,7 +34,6 @@ async function start() {
     { name: "orders", slots: 4, password: "pw", leaders: "Together" as const },
   ];
   const cluster = await startThreeNodes({ tables });
-  onTestFinished(() => cluster.stop());
   const { topology } = cluster;
   const replicasOf = (slot: number) =>
     [0, 1].map((node) => ({ id: replicaId(2000 + 10 * slot + node), node: cluster.node(node).id }));

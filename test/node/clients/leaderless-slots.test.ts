@@ -7,15 +7,13 @@ import { command } from "../../support/clients/resp-client.ts";
 import { Harness, type HarnessOptions } from "../../support/nodes/server-harness.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-let harness: Harness | undefined;
-afterEach(async () => {
-  await harness?.stop();
-});
+let harness: Harness;
+afterEach(() => harness.stop());
 
 const KEYS = Array.from({ length: 40 }, (_, i) => `key-${i}`);
 
 async function expectRefused(node: number): Promise<void> {
-  const client = await (harness as Harness).client(node);
+  const client = await harness.client(node);
   client.send(KEYS.map((key) => command("GET", key)).join(""));
   const answers = () => client.received.match(/-CLUSTERDOWN [^\r]*\r\n/g)?.length ?? 0;
   await client.until(() => answers() === KEYS.length);

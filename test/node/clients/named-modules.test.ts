@@ -1,6 +1,6 @@
 /** Tests how a table's `modules` setting changes the replies of MODULE LIST, HELLO and INFO. */
 
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { startThreeNodes } from "../../support/nodes/server-harness.ts";
 
 const entry = (name: string) => ["name", name, "ver", 80_000, "path", "", "args", []];
@@ -8,7 +8,6 @@ const line = (name: string) => `module:name=${name},ver=80000,api=1,filters=0,us
 
 test("only a table with the setting `modules` lists modules, and open connections see a change of the setting", async () => {
   const cluster = await startThreeNodes();
-  onTestFinished(() => cluster.stop());
   const [owner, other] = [await cluster.owner(0), await cluster.client(0)];
   cluster.changeTable("orders", { modules: ["json", "bloom"] });
   const both = [entry("ReJSON"), entry("bf")];

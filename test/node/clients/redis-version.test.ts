@@ -1,6 +1,6 @@
 /** Tests how a table with `redisVersion: "7.4"` describes itself, and the connection commands added in Redis 7.2 and 7.4. */
 
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { startProgram, startRedis, startTable, type TestEnd } from "../../support/backup/import-bench.ts";
 import { hasMicromamba, MICROMAMBA_ADVICE } from "../../support/conda.ts";
 import type { Harness } from "../../support/nodes/server-harness.ts";
@@ -16,7 +16,6 @@ const namesIn = (text: unknown, separator: string) =>
 
 async function start(): Promise<Harness> {
   const cluster = await startThreeNodes();
-  onTestFinished(() => cluster.stop());
   cluster.changeTable("orders", { redisVersion: "7.4" });
   return cluster;
 }

@@ -1,6 +1,6 @@
 /** A table with `clientRouting: Standalone` answers as one Redis without cluster support, on every node. */
 
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { keepFollowersOfTable } from "../../../node/clients/admin/info-replication.ts";
 import { sessionCommands } from "../../../node/clients/commands/session-commands.ts";
 import { replicaId, tableId } from "../../../node/meta/ids.ts";
@@ -23,7 +23,6 @@ async function start(): Promise<Harness> {
     { name: "open", slots: 4 },
   ];
   const cluster = await startThreeNodes({ tables });
-  onTestFinished(() => cluster.stop());
   for (const name of ["orders", "open"]) cluster.changeTable(name, { clientRouting: "Standalone" });
   return cluster;
 }

@@ -1,21 +1,20 @@
-import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import fc from "fast-check";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { readTopologyFile, writeTopologyFile } from "../../../node/member/topology-file.ts";
 import type { ClusterId } from "../../../node/meta/ids.ts";
 import { encodeTopology } from "../../../node/meta/topology/codec.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { canMount, SmallDisk } from "../../support/limits/small-disk.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 import { CLUSTER, topologyArbitrary } from "../../support/topology-arbitrary.ts";
 
 const topology = fc.sample(topologyArbitrary(), { numRuns: 1, seed: 4 })[0] as Topology;
 let directory = "";
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), "pika-topology-"));
+beforeEach(() => {
+  directory = makeFolder();
 });
-afterEach(() => rm(directory, { recursive: true, force: true }));
 
 describe("the topology file", () => {
   test("returns the topology that was written last", async () => {

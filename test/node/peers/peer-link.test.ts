@@ -1,6 +1,6 @@
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import fc from "fast-check";
-import { afterEach, describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
@@ -8,11 +8,6 @@ import { budget } from "../../support/random-budget.ts";
 import { answering, PeerNode } from "../../support/replication/peer-node.ts";
 import { TRANSPORTS } from "../../support/replication/transports.ts";
 import { waitFor } from "../../support/wait-for.ts";
-
-const cleanups: (() => Promise<void> | void)[] = [];
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
 
 /** Starts a TCP proxy that corrupts one byte, or cuts the connection, after `fault.bytes` bytes in one direction. */
 async function faultyNetwork(to: number, fault: { bytes: number; isToAcceptor: boolean; flips: boolean }) {
@@ -47,7 +42,7 @@ async function faultyNetwork(to: number, fault: { bytes: number; isToAcceptor: b
     pass(outer, inner, !fault.isToAcceptor);
   });
   await new Promise<void>((resolve) => server.listen({ host: "127.0.0.1", port: 0 }, resolve));
-  cleanups.push(() => void server.close());
+  onTestFinished(() => void server.close());
   return (server.address() as AddressInfo).port;
 }
 
@@ -136,8 +131,8 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     });
     for (const node of [client, responder]) await node.start();
     await new Promise<void>((resolve) => network.listen({ host: "127.0.0.1", port: 0 }, resolve));
-    cleanups.push(() => void network.close());
-    for (const node of [client, responder]) cleanups.push(() => node.stop());
+    onTestFinished(() => void network.close());
+    for (const node of [client, responder]) onTestFinished(() => node.stop());
     client.knows([{ number: 2, port: (network.address() as AddressInfo).port }]);
     const link = await client.linked(responder);
     const value = "v".repeat(20_000);
@@ -161,7 +156,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     const responder = new PeerNode({ tls, number: 2 });
     for (const node of [client, responder]) {
       await node.start();
-      cleanups.push(() => node.stop());
+      onTestFinished(() => node.stop());
     }
     client.knows([{ number: 2, port: responder.server.port }]);
     const link = await client.linked(responder);
@@ -184,7 +179,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     const responder = new PeerNode({ tls, number: 2, limits, handlers });
     for (const node of [client, responder]) {
       await node.start();
-      cleanups.push(() => node.stop());
+      onTestFinished(() => node.stop());
     }
     client.knows([{ number: 2, port: responder.server.port }]);
     await client.linked(responder);
@@ -213,7 +208,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
     });
     for (const node of [client, responder]) {
       await node.start();
-      cleanups.push(() => node.stop());
+      onTestFinished(() => node.stop());
     }
     const slow = await slowNetwork(responder.server.port);
     client.knows([{ number: 2, port: slow.port }]);
@@ -280,7 +275,7 @@ async function slowNetwork(to: number) {
     }
   });
   await new Promise<void>((resolve) => server.listen({ host: "127.0.0.1", port: 0 }, resolve));
-  cleanups.push(() => void server.close());
+  onTestFinished(() => void server.close());
   network.port = (server.address() as AddressInfo).port;
   return network;
 }

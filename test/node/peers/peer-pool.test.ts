@@ -1,28 +1,15 @@
-import { afterEach, expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { type Clock, SystemClock } from "../../../node/base/clock.ts";
 import { type Logger, silentLogger } from "../../../node/base/log.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { freePort } from "../../support/free-port.ts";
-import { PeerNode, type PeerNodeOptions, topologyOf } from "../../support/replication/peer-node.ts";
+import { PeerNode, topologyOf } from "../../support/replication/peer-node.ts";
+import { portOf, startPeer } from "../../support/replication/started-peer.ts";
 import { nodeIdOf } from "../../support/topology-arbitrary.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-const cleanups: (() => Promise<void>)[] = [];
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
-
-async function started(options: PeerNodeOptions): Promise<PeerNode> {
-  const node = new PeerNode(options);
-  await node.start();
-  cleanups.push(() => node.stop());
-  return node;
-}
-
-const portOf = (node: PeerNode) => ({ number: node.number, port: node.server.port });
-
 it("the pool connects to every node of the topology except its own", async () => {
-  const nodes = await Promise.all([1, 2, 3].map((number) => started({ number })));
+  const nodes = await Promise.all([1, 2, 3].map((number) => startPeer({ number })));
   for (const node of nodes) node.knows(nodes.map(portOf));
   for (const from of nodes) for (const to of nodes) if (from !== to) await from.linked(to);
   for (const node of nodes) {
@@ -32,7 +19,7 @@ it("the pool connects to every node of the topology except its own", async () =>
 });
 
 it("the pool connects to an unreachable peer once it returns on another port", async () => {
-  const dialer = await started({ number: 1 });
+  const dialer = await startPeer({ number: 1 });
   const gone = new PeerNode({ number: 2 });
   await gone.start();
   const { port } = gone.server;
@@ -41,14 +28,14 @@ it("the pool connects to an unreachable peer once it returns on another port", a
   await waitFor(() => dialer.pool.status()[0]?.lastFailure?.includes("ECONNREFUSED"));
   expect(dialer.pool.status()[0]).toMatchObject({ isLinked: false, wasTried: true });
 
-  const back = await started({ number: 2 });
+  const back = await startPeer({ number: 2 });
   dialer.knows([portOf(back)], 2);
   await dialer.linked(back);
   expect(dialer.pool.status()[0]).toMatchObject({ isLinked: true, lastFailure: undefined });
 });
 
 it("the pool reconnects after a link breaks", async () => {
-  const [dialer, acceptor] = [await started({ number: 1 }), await started({ number: 2 })];
+  const [dialer, acceptor] = [await startPeer({ number: 1 }), await startPeer({ number: 2 })];
   dialer.knows([portOf(acceptor)]);
   const link = await dialer.linked(acceptor);
   link.close("a test");
@@ -57,7 +44,7 @@ it("the pool reconnects after a link breaks", async () => {
 });
 
 it("the pool disconnects from nodes that are retired or removed from the topology", async () => {
-  const nodes = await Promise.all([1, 2, 3].map((number) => started({ number })));
+  const nodes = await Promise.all([1, 2, 3].map((number) => startPeer({ number })));
   const [dialer, second, third] = nodes as [PeerNode, PeerNode, PeerNode];
   dialer.knows(nodes.map(portOf));
   await dialer.linked(second);
@@ -74,8 +61,8 @@ it("the pool disconnects from nodes that are retired or removed from the topolog
 
 it("the pool closes a link whose peer stops responding", async () => {
   const limits = { pingIntervalMs: 5, maxSilentIntervals: 3 };
-  const dialer = await started({ number: 1, limits });
-  const deaf = await started({ number: 2 });
+  const dialer = await startPeer({ number: 1, limits });
+  const deaf = await startPeer({ number: 2 });
   const { createServer, connect } = await import("node:net");
   let isStalled = false;
   const relay = createServer((inner) => {
@@ -87,7 +74,7 @@ it("the pool closes a link whose peer stops responding", async () => {
     inner.on("close", () => outer.destroy());
   });
   await new Promise<void>((resolve) => relay.listen({ host: "127.0.0.1", port: 0 }, resolve));
-  cleanups.push(async () => void relay.close());
+  onTestFinished(async () => void relay.close());
   const address = relay.address();
   dialer.knows([{ number: 2, port: typeof address === "object" && address !== null ? address.port : 0 }]);
   const link = await dialer.linked(deaf);
@@ -97,7 +84,7 @@ it("the pool closes a link whose peer stops responding", async () => {
 });
 
 it("the pool has no link to an unknown node", async () => {
-  const dialer = await started({ number: 1 });
+  const dialer = await startPeer({ number: 1 });
   expect(dialer.pool.link(nodeIdOf(7))).toBeUndefined();
 });
 
@@ -115,7 +102,7 @@ it("at startup, an unreachable peer is logged first as info, and later as a warn
     (_fields, text) =>
       lines.push(`${level} ${text}`);
   const logger = { ...silentLogger, info: write("info"), warn: write("warn") };
-  const dialer = await started({ number: 1, clock, logger });
+  const dialer = await startPeer({ number: 1, clock, logger });
   dialer.knows([{ number: 2, port: await freePort() }]);
   await waitFor(() => lines.length > 0);
   aheadMs = 20_000;

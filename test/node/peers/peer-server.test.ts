@@ -1,24 +1,12 @@
 import { connect, type Socket } from "node:net";
 import { crc32 } from "node:zlib";
-import { afterEach, expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import type { ClusterId } from "../../../node/meta/ids.ts";
 import { FrameWriter } from "../../../node/wire/frame.ts";
-import { PeerNode, type PeerNodeOptions } from "../../support/replication/peer-node.ts";
+import { PeerNode } from "../../support/replication/peer-node.ts";
+import { portOf, startPeer } from "../../support/replication/started-peer.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-const cleanups: (() => Promise<void> | void)[] = [];
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
-
-async function started(options: PeerNodeOptions): Promise<PeerNode> {
-  const node = new PeerNode(options);
-  await node.start();
-  cleanups.push(() => node.stop());
-  return node;
-}
-
-const portOf = (node: PeerNode) => ({ number: node.number, port: node.server.port });
 const failureOf = (node: PeerNode) => node.pool.status()[0]?.lastFailure;
 
 /** Opens a raw TCP connection to the port. Records the data that it receives, and whether it was closed. */
@@ -31,7 +19,7 @@ async function stranger(port: number): Promise<{ socket: Socket; got: Buffer[]; 
   socket.on("close", () => {
     isClosed = true;
   });
-  cleanups.push(() => void socket.destroy());
+  onTestFinished(() => void socket.destroy());
   await waitFor(() => !socket.connecting);
   return { socket, got, isClosed: () => isClosed };
 }
@@ -41,8 +29,8 @@ it.each([
   ["another cluster", { cluster: "d".repeat(32) as ClusterId }, {}, /this node is of cluster c{32}/],
   ["a retired id", {}, { isRetired: () => true }, /is retired/],
 ])("the server rejects a dialer and sends it the reason: %s", async (_what, dialerOptions, acceptorOptions, why) => {
-  const acceptor = await started({ number: 2, ...acceptorOptions });
-  const dialer = await started({ number: 1, ...dialerOptions });
+  const acceptor = await startPeer({ number: 2, ...acceptorOptions });
+  const dialer = await startPeer({ number: 1, ...dialerOptions });
   dialer.knows([portOf(acceptor)]);
   await waitFor(() => why.test(failureOf(dialer) ?? ""));
   expect(acceptor.server.linkCount).toBe(0);
@@ -50,14 +38,14 @@ it.each([
 });
 
 it("the server rejects a dialer that expects another node at this address", async () => {
-  const acceptor = await started({ number: 2 });
-  const dialer = await started({ number: 1 });
+  const acceptor = await startPeer({ number: 2 });
+  const dialer = await startPeer({ number: 1 });
   dialer.knows([{ number: 3, port: acceptor.server.port }]);
   await waitFor(() => /this is node 0+2/.test(failureOf(dialer) ?? ""));
 });
 
 it("the server closes a connection without a reply if it sends anything but a handshake", async () => {
-  const acceptor = await started({ number: 2, limits: { handshakeMs: 600_000 } });
+  const acceptor = await startPeer({ number: 2, limits: { handshakeMs: 600_000 } });
   const early = new FrameWriter();
   early.beginFrame(16, 1);
   early.endFrame();
@@ -74,25 +62,25 @@ it("the server closes a connection without a reply if it sends anything but a ha
 });
 
 it("the server closes a connection that does not complete the handshake in time", async () => {
-  const acceptor = await started({ number: 2, limits: { handshakeMs: 20 } });
+  const acceptor = await startPeer({ number: 2, limits: { handshakeMs: 20 } });
   const { isClosed } = await stranger(acceptor.server.port);
   await waitFor(isClosed);
 });
 
 it("a new link from a node replaces that node's older link", async () => {
-  const acceptor = await started({ number: 2 });
-  const first = await started({ number: 1 });
+  const acceptor = await startPeer({ number: 2 });
+  const first = await startPeer({ number: 1 });
   first.knows([portOf(acceptor)]);
   await first.linked(acceptor);
   await waitFor(() => acceptor.server.linkCount === 1);
-  const again = await started({ number: 1 });
+  const again = await startPeer({ number: 1 });
   again.knows([portOf(acceptor)]);
   await waitFor(() => acceptor.closed.includes("the peer has made a newer link"));
   expect(acceptor.server.linkCount).toBe(1);
 });
 
 it("starting on a peer port that is in use fails with an error that names the port", async () => {
-  const acceptor = await started({ number: 2 });
+  const acceptor = await startPeer({ number: 2 });
   const other = new PeerNode({ number: 3, port: acceptor.server.port });
   await expect(other.start()).rejects.toMatchObject({
     code: "PeerPortUnavailable",
@@ -101,21 +89,21 @@ it("starting on a peer port that is in use fails with an error that names the po
 });
 
 it("the server allows at most 256 unauthenticated connections at a time", async () => {
-  const acceptor = await started({ number: 2 });
+  const acceptor = await startPeer({ number: 2 });
   const strangers = await Promise.all(Array.from({ length: 256 }, () => stranger(acceptor.server.port)));
   const next = await stranger(acceptor.server.port);
   await waitFor(next.isClosed);
   expect(strangers.filter(({ isClosed }) => isClosed())).toEqual([]);
   for (const { socket } of strangers) socket.destroy();
-  const dialer = await started({ number: 1 });
+  const dialer = await startPeer({ number: 1 });
   dialer.knows([portOf(acceptor)]);
   await dialer.linked(acceptor);
 });
 
 it("the server rejects a dialer as busy once it has 1024 links", { timeout: 60_000 }, async () => {
-  const acceptor = await started({ number: 1 });
+  const acceptor = await startPeer({ number: 1 });
   const dialers = Array.from({ length: 1024 }, (_, i) => new PeerNode({ number: i + 2 }));
-  cleanups.push(() => Promise.all(dialers.map((dialer) => dialer.pool.stop())).then(() => {}));
+  onTestFinished(() => Promise.all(dialers.map((dialer) => dialer.pool.stop())).then(() => {}));
   for (let at = 0; at < dialers.length; at += 128) {
     await Promise.all(dialers.slice(at, at + 128).map((dialer) => dialer.pool.start()));
     const batch = dialers.slice(at, at + 128);
@@ -123,7 +111,7 @@ it("the server rejects a dialer as busy once it has 1024 links", { timeout: 60_0
     await Promise.all(batch.map((dialer) => dialer.linked(acceptor)));
   }
   await waitFor(() => acceptor.server.linkCount === 1024);
-  const more = await started({ number: 2000 });
+  const more = await startPeer({ number: 2000 });
   more.knows([portOf(acceptor)]);
   await waitFor(() => /busy/.test(failureOf(more) ?? ""));
   expect(acceptor.server.linkCount).toBe(1024);

@@ -2,7 +2,7 @@
 
 import { connect as connectPlain } from "node:net";
 import { connect } from "node:tls";
-import { afterEach, beforeAll, describe, expect, it } from "vitest";
+import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
 import { type Logger, silentLogger } from "../../../node/base/log.ts";
 import {
   createTlsCredentials,
@@ -15,11 +15,6 @@ import { PeerNode, type PeerNodeOptions } from "../../support/replication/peer-n
 import { waitFor } from "../../support/wait-for.ts";
 
 type Identity = Required<TlsMaterial>;
-
-const cleanups: (() => Promise<void> | void)[] = [];
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
 
 let authority: TestCa;
 let other: TestCa;
@@ -72,7 +67,7 @@ async function start(
   };
   const node = new PeerNode({ number, tls, logger: { ...silentLogger, warn }, ...over });
   await node.start();
-  cleanups.push(() => node.stop());
+  onTestFinished(() => node.stop());
   return { node, port: node.server.port, rejected };
 }
 
@@ -142,7 +137,7 @@ describe("links over TLS", () => {
     const acceptor = await start(2, fixedTls(good));
     const silent = Array.from({ length: 300 }, () => connectPlain(acceptor.port, "127.0.0.1"));
     for (const socket of silent) socket.on("error", () => undefined);
-    cleanups.push(() => silent.forEach((socket) => void socket.destroy()));
+    onTestFinished(() => silent.forEach((socket) => void socket.destroy()));
     // Connections beyond the limit of 256 are rejected at once. The others stay open until their handshake times out.
     await waitFor(() => silent.filter((socket) => socket.closed).length === 300 - 256, { what: "the limit" });
     for (const socket of silent) socket.destroy();

@@ -1,8 +1,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, globSync, truncateSync } from "node:fs";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { createLevelDatabase } from "../../../node/base/files/level-database.ts";
@@ -21,18 +20,18 @@ import {
   waitForLeader,
 } from "../../support/managers/managers.ts";
 import { changeToLevelDb } from "../../support/storage/level-directory.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const ROOT = join(import.meta.dirname, "../../..");
 const play = new Playground();
 let directory: string;
 beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), "pika-run-node-"));
+  directory = makeFolder();
   await writeFile(join(directory, "secret"), SECRET);
 });
 afterEach(async () => {
   await play.stop();
-  await rm(directory, { recursive: true, force: true });
 });
 
 function flags(managers: readonly string[]): Record<string, string> {

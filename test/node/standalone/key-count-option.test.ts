@@ -1,20 +1,18 @@
 import { existsSync, readFileSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import type { RunningNode } from "../../../node/node.ts";
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { createWholeNode } from "../../support/nodes/whole-node.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 let dataDir: string;
 let node: RunningNode | undefined;
-beforeEach(async () => {
-  dataDir = await mkdtemp(join(tmpdir(), "pika-key-count-"));
+beforeEach(() => {
+  dataDir = makeFolder();
 });
 afterEach(async () => {
   await node?.stop();
-  await rm(dataDir, { recursive: true, force: true });
 });
 
 /** Starts a node, runs one command, and stops the node. */

@@ -1,9 +1,9 @@
 /** Tests which clients may use a standalone node. Remote clients are simulated through this machine's non-loopback address. */
 
 import { once } from "node:events";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { rm, writeFile } from "node:fs/promises";
 import { type AddressInfo, createServer } from "node:net";
-import { networkInterfaces, tmpdir } from "node:os";
+import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
@@ -19,6 +19,7 @@ import {
 } from "../../support/managers/managers.ts";
 import { createWholeNode } from "../../support/nodes/whole-node.ts";
 import { canRun } from "../../support/not-run.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const elsewhere = Object.values(networkInterfaces())
@@ -31,12 +32,11 @@ let directory: string;
 let node: RunningNode | undefined;
 const warnings: string[] = [];
 beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), "pika-access-"));
+  directory = makeFolder();
   warnings.length = 0;
 });
 afterEach(async () => {
   await node?.stop();
-  await rm(directory, { recursive: true, force: true });
 });
 
 /** Starts a node without the `host` option, as `pika node` and the operator's pods do by default. */

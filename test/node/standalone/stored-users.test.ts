@@ -1,23 +1,17 @@
-import { mkdirSync, mkdtempSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { StoredUsers } from "../../../node/standalone/stored-users.ts";
 import { toTopology } from "../../../operator/manager/core/cluster-state.ts";
 import { clusterWith, withTable } from "../../support/managers/cluster-states.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 const topology = toTopology(withTable(clusterWith([""]), "default"), []);
 const inner = { isConfirmed: true, current: () => topology, onChange: () => () => {} };
 const usersOf = (stored: StoredUsers) => [...(stored.current()?.tables.values() ?? [])][0]?.users;
 
-function makeDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), "stored-users-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  return directory;
-}
-
 test("concurrent ACL changes are all applied and survive a restart", async () => {
-  const directory = makeDirectory();
+  const directory = makeFolder();
   const stored = new StoredUsers(inner, directory);
   expect(stored.current()).toBe(topology);
   const epochs: number[] = [];
@@ -36,7 +30,7 @@ test("concurrent ACL changes are all applied and survive a restart", async () =>
 });
 
 test("an ACL change that cannot be saved has no effect, and the next change works", async () => {
-  const directory = makeDirectory();
+  const directory = makeFolder();
   const stored = new StoredUsers(inner, directory);
   mkdirSync(join(directory, "users.json.new"));
   await expect(stored.store.setUser("default", "a", [])).rejects.toThrow("users.json cannot be written: EISDIR");
@@ -48,7 +42,7 @@ test("an ACL change that cannot be saved has no effect, and the next change work
 test.each(["{", '{"schema":"users","version":2,"nextId":1}'])(
   "an unusable users.json causes an error instead of being overwritten: %s",
   (text) => {
-    const directory = makeDirectory();
+    const directory = makeFolder();
     writeFileSync(join(directory, "users.json"), text);
     expect(() => new StoredUsers(inner, directory)).toThrow(/users\.json cannot be used: .*remove it/);
   },

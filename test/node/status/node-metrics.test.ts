@@ -1,17 +1,14 @@
 /** Tests the metrics of a whole node, through its client and HTTP ports. */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test } from "vitest";
 import { parseSamples } from "../../support/metric-samples.ts";
 import { createWholeNode } from "../../support/nodes/whole-node.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 test("/metrics shows table and resource metrics, and applies a change of metrics-tables immediately", async () => {
-  const dataDir = mkdtempSync(join(tmpdir(), "pika-metrics-"));
-  onTestFinished(() => rmSync(dataDir, { recursive: true, force: true }));
+  const dataDir = makeFolder();
   const node = createWholeNode({ dataDir, memoryBytes: "1Gi", cacheBytes: "8Mi" });
   await node.start();
   onTestFinished(() => node.stop());

@@ -3,21 +3,10 @@
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import {
-  cpSync,
-  existsSync,
-  mkdtempSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  truncateSync,
-  writeFileSync,
-} from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, existsSync, readFileSync, renameSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { codeOf } from "../../../node/base/errors.ts";
 import { listLevelTables } from "../../../node/base/level-files/level-tables.ts";
 import { silentLogger } from "../../../node/base/log.ts";
@@ -33,6 +22,7 @@ import { numberedKeys } from "../../support/nodes/ordered-nodes.ts";
 import { createWholeNode } from "../../support/nodes/whole-node.ts";
 import { createDiskStore, filesIn, flipBit } from "../../support/storage/disk-stores.ts";
 import { changeToLevelDb, editIdentity, readEntries, readIdentityFile } from "../../support/storage/level-directory.ts";
+import { makeSuiteFolder } from "../../support/temporary-folder.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;
@@ -43,7 +33,7 @@ const VALUES = KEYS.map((_, i) => randomBytes(i % 10 === 0 ? 9000 : 1000).toStri
 /** A batch number, as the file LAST-BATCH has it, that the database has not reached. */
 const LATE_BATCH = "0000000000999999";
 
-const root = mkdtempSync(join(tmpdir(), "pika-conversion-"));
+const root = makeSuiteFolder();
 /** The same standalone node's directory with each engine. */
 const [ROCKS, LEVEL] = [join(root, "rocks"), join(root, "level")];
 let entries: readonly StoreEntry[];
@@ -59,7 +49,6 @@ beforeAll(async () => {
   entries = await readEntries(join(ROCKS, "database"));
   await changeToLevelDb(copyOf(ROCKS, LEVEL));
 });
-afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 function copyOf(source: string, path = join(root, `${count++}`)): string {
   cpSync(source, path, { recursive: true });

@@ -4,11 +4,12 @@ import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { ALL_KEYS } from "../../../node/storage/conversion.ts";
-import { makeFolder, startTable } from "../../support/backup/import-bench.ts";
+import { startTable } from "../../support/backup/import-bench.ts";
 import { exportFile, importFile } from "../../support/backup/rdb-files.ts";
 import { startDiskNode } from "../../support/nodes/disk-node.ts";
 import { numberedKeys } from "../../support/nodes/ordered-nodes.ts";
 import { createDiskStore, filesIn } from "../../support/storage/disk-stores.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 const KEYS = numberedKeys("key:", 3000);
 const textOf = (key: string) => `${key} `.repeat(10);

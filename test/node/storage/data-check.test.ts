@@ -1,5 +1,4 @@
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -7,16 +6,11 @@ import { silentLogger } from "../../../node/base/log.ts";
 import { TimeAccount } from "../../../node/base/time/time-account.ts";
 import { DataCheck } from "../../../node/storage/data-check.ts";
 import { HastyClock } from "../../support/clocks/hasty-clock.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;
 const WEEK_MS = 7 * 24 * 3600 * 1000;
-
-function newDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), "pika-check-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  return directory;
-}
 
 /** Starts the periodic check of a fake database, which takes ten steps of 32 MiB each. */
 async function start(directory: string, periodMs: number, onStep: (step: number) => void = () => {}) {
@@ -41,7 +35,7 @@ async function start(directory: string, periodMs: number, onStep: (step: number)
 }
 
 test("the background data check resumes where it stopped after a restart", async () => {
-  const directory = newDirectory();
+  const directory = makeFolder();
   const first = await start(directory, WEEK_MS, (step) => {
     if (step === 3) void first.service.stop();
   });
@@ -53,7 +47,7 @@ test("the background data check resumes where it stopped after a restart", async
 });
 
 test("the data check saves its position only once if it is stopped repeatedly", async () => {
-  const directory = newDirectory();
+  const directory = makeFolder();
   const { service, steps } = await start(directory, WEEK_MS, (step) => {
     if (step === 3) void service.stop();
   });
@@ -66,7 +60,7 @@ test("the data check saves its position only once if it is stopped repeatedly", 
 });
 
 test("the data check repeats every period, without exceeding its rate limit", async () => {
-  const { steps, timesMs } = await start(newDirectory(), 1);
+  const { steps, timesMs } = await start(makeFolder(), 1);
   await waitFor(() => steps.length > 11);
   expect(steps.slice(9, 12)).toEqual([9, 0, 1]);
   expect((timesMs[9] as number) - (timesMs[0] as number)).toBeGreaterThan(7000);
@@ -74,7 +68,7 @@ test("the data check repeats every period, without exceeding its rate limit", as
 
 test("the data check reports corruption, but only retries if the database is closed", async () => {
   const errors = [new OperatingError("StoreFailed", "not open"), new OperatingError("StoreCorrupt", "damaged")];
-  const { damage, service } = await start(newDirectory(), WEEK_MS, (step) => {
+  const { damage, service } = await start(makeFolder(), WEEK_MS, (step) => {
     if (step === 2) throw errors.shift();
   });
   await waitFor(() => damage.length > 0);

@@ -1,10 +1,9 @@
 /** Deletes, empties or truncates each file of a data directory. The node must then have all its data, or report damage. */
 
 import { randomBytes } from "node:crypto";
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { codeOf } from "../../../node/base/errors.ts";
 import { isStoreDamage, type StoreEntry } from "../../../node/engine/store/store.ts";
 import { isDataFault } from "../../../node/program/replace-data.ts";
@@ -14,10 +13,10 @@ import { NodeStore } from "../../../node/storage/node-store.ts";
 import { startDiskNode } from "../../support/nodes/disk-node.ts";
 import { numberedKeys } from "../../support/nodes/ordered-nodes.ts";
 import { createDiskStore, filesIn, putAll } from "../../support/storage/disk-stores.ts";
+import { makeSuiteFolder } from "../../support/temporary-folder.ts";
 
-const root = mkdtempSync(join(tmpdir(), "pika-lost-"));
+const root = makeSuiteFolder();
 let count = 0;
-afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 const HARMS = {
   missing: (path: string) => rmSync(path),

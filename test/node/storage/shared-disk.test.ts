@@ -2,11 +2,11 @@
 
 import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Redis } from "ioredis";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createWholeNode } from "../../support/nodes/whole-node.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 async function startAndWrite(dataDir: string): Promise<string> {
   const node = createWholeNode({ dataDir });
@@ -19,14 +19,13 @@ async function startAndWrite(dataDir: string): Promise<string> {
 }
 
 test("a disk with 4 percent free accepts writes if other programs filled it, but not if the node's own data did", async () => {
-  const dataDir = fs.mkdtempSync(join(tmpdir(), "pika-shared-disk-"));
+  const dataDir = makeFolder();
   const space = { ...fs.statfsSync(dataDir), frsize: 1000, blocks: 1e9, bavail: 4e7 };
   const statfs = vi.spyOn(fs, "statfsSync").mockReturnValue(space);
   syncBuiltinESMExports();
   onTestFinished(() => {
     statfs.mockRestore();
     syncBuiltinESMExports();
-    fs.rmSync(dataDir, { recursive: true });
   });
   expect(await startAndWrite(dataDir)).toBe("OK");
 

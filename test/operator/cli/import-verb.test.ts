@@ -8,9 +8,10 @@ import { runImport } from "../../../migrate/import/run-import.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { addImport } from "../../../operator/cli/import-verb.ts";
 import { Output } from "../../../operator/cli/output.ts";
-import { makeFolder, startProxy, startRedis } from "../../support/backup/import-bench.ts";
+import { startProxy, startRedis } from "../../support/backup/import-bench.ts";
 import { freePort } from "../../support/free-port.ts";
 import { TestCa } from "../../support/network/certificates.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 async function run(args: readonly string[], environment: Readonly<Record<string, string>> = {}) {
   const seen = { exitCode: 0, errors: "", failure: "" };

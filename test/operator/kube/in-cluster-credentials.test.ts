@@ -1,15 +1,14 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { InClusterCredentials } from "../../../operator/kube/in-cluster-credentials.ts";
 import { VirtualClock } from "../../support/clocks/virtual-clock.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 let directory: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "pika-account-"));
+  directory = makeFolder();
 });
-afterEach(() => rmSync(directory, { recursive: true }));
 
 function write(token: string): void {
   writeFileSync(join(directory, "token"), `${token}\n`);

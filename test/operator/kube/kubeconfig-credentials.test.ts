@@ -1,14 +1,13 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { KubeconfigCredentials } from "../../../operator/kube/kubeconfig-credentials.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 let directory: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "pika-kubeconfig-"));
+  directory = makeFolder();
 });
-afterEach(() => rmSync(directory, { recursive: true }));
 
 function write(user: object, more: object = {}): string {
   const file = join(directory, "config");

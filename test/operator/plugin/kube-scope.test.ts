@@ -1,15 +1,15 @@
 /** Tests that the plugin passes kubectl's flags on, using a fake kubectl that records its arguments. */
 
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
+import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { markOf } from "../../../node/base/process/process-mark.ts";
 import { COMPLETE } from "../../../operator/cli/completion/completion-verb.ts";
 import { DEFAULT_DATA_DIR, StateDirectory } from "../../../operator/cli/local/state-directory.ts";
 import { createProgram, type ProgramDeps } from "../../../operator/cli/program.ts";
 import { type RunPluginDeps, runPlugin } from "../../../operator/plugin/run-plugin.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 const AS = ["--as", "ada", "--as-group", "cn=ops,dc=example", "--as-group=dev", "--as-uid", "7"];
 const PASSED = "--as=ada --as-group=cn=ops,dc=example --as-group=dev --as-uid=7";
@@ -24,7 +24,7 @@ const ARCHIVER = {
 
 let directory: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "pika-scope-"));
+  directory = makeFolder();
   const script = `#!/bin/sh
 echo "$*" >> "${directory}/calls"
 case "$*" in *pikaclusters*) echo '${JSON.stringify({ items: [CLUSTER] })}';;
@@ -33,7 +33,6 @@ case "$*" in *pikaclusters*) echo '${JSON.stringify({ items: [CLUSTER] })}';;
   *pikabackups*) echo '{"status": {"recordedTime": "T"}}';; *) echo '{}';; esac`;
   writeFileSync(join(directory, "kubectl"), script, { mode: 0o755 });
 });
-afterEach(() => rmSync(directory, { recursive: true }));
 
 async function run(...words: string[]): Promise<{ printed: string; calls: string[] }> {
   let printed = "";

@@ -1,8 +1,9 @@
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { Journal, START } from "../../../migrate/import/journal.ts";
-import { importBetween, makeFolder, startRedis } from "../../support/backup/import-bench.ts";
-import { Harness } from "../../support/nodes/server-harness.ts";
+import { importBetween, startRedis } from "../../support/backup/import-bench.ts";
+import { startHarness } from "../../support/nodes/server-harness.ts";
+import { makeFolder } from "../../support/temporary-folder.ts";
 
 const LITERAL = "pika~hunter2~x";
 
@@ -13,8 +14,7 @@ async function startTables(): Promise<string> {
     password,
     slots: 1,
   }));
-  const harness = await new Harness({ tables }).start();
-  onTestFinished(() => harness.stop());
+  const harness = await startHarness({ tables });
   return `127.0.0.1:${harness.node(0).port}`;
 }
 

@@ -2,10 +2,9 @@
 
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { clusterSpec } from "../../../operator/api/v1alpha1/pika-cluster.ts";
@@ -17,6 +16,7 @@ import { freePort } from "../../support/free-port.ts";
 import { etcdProgram, hasEtcd } from "../../support/managers/etcd.ts";
 import { TestCa } from "../../support/network/certificates.ts";
 import { hasIPv6 } from "../../support/network/ipv6.ts";
+import { makeSuiteFolder } from "../../support/temporary-folder.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const BLUEPRINT = {
@@ -57,7 +57,7 @@ function ask(client: Pick<typeof https, "get">, options: https.RequestOptions): 
 }
 
 describe.runIf(hasEtcd())("the managed etcd", () => {
-  const folder = mkdtempSync(join(tmpdir(), "pika-etcd-network-"));
+  const folder = makeSuiteFolder();
   const ports = new Map<number, number>();
   let authority: TestCa;
   let stop: (() => Promise<unknown>) | undefined;
@@ -84,7 +84,6 @@ describe.runIf(hasEtcd())("the managed etcd", () => {
   }, 60_000);
   afterAll(async () => {
     await stop?.();
-    rmSync(folder, { recursive: true, force: true });
   });
 
   test.runIf(hasIPv6("etcd on IPv6"))("listens on IPv6 on all three ports", async () => {

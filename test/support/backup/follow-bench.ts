@@ -8,8 +8,9 @@ import { SystemClock } from "../../../node/base/clock.ts";
 import { messageOf } from "../../../node/base/errors.ts";
 import type { FollowOptions } from "../../../operator/cli/import-verb.ts";
 import type { GivenEnd } from "../../../operator/redis/address.ts";
+import { makeFolder } from "../temporary-folder.ts";
 import { waitFor } from "../wait-for.ts";
-import { makeFolder, startProxy, startTable, type TestEnd } from "./import-bench.ts";
+import { startProxy, startTable, type TestEnd } from "./import-bench.ts";
 
 export function newStateFile(): string {
   return join(makeFolder(), "state.json");

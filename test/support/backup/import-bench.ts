@@ -3,9 +3,7 @@
 import { spawn } from "node:child_process";
 import { hash } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { runImport } from "../../../migrate/import/run-import.ts";
@@ -18,6 +16,7 @@ import { RespClient } from "../clients/resp-client.ts";
 import { type Ask, readValue } from "../commands/random-values.ts";
 import { freePort } from "../free-port.ts";
 import { LiveNode, type LiveNodeOptions } from "../nodes/live-node.ts";
+import { makeFolder } from "../temporary-folder.ts";
 import { waitFor } from "../wait-for.ts";
 
 /** The source or the target of an import: a server with a connected client. It lasts until the end of the test. */
@@ -26,12 +25,6 @@ export interface TestEnd {
   readonly url: string;
   readonly ask: Ask;
   readonly send: (commands: readonly (readonly string[])[]) => Promise<Decoded[]>;
-}
-
-export function makeFolder(): string {
-  const folder = mkdtempSync(join(tmpdir(), "pika-import-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  return folder;
 }
 
 export async function openEnd(port: number): Promise<TestEnd> {

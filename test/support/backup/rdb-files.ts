@@ -11,8 +11,9 @@ import type { ExportOptions } from "../../../operator/cli/export-verb.ts";
 import type { FileImportOptions } from "../../../operator/cli/import-verb.ts";
 import { Output } from "../../../operator/cli/output.ts";
 import type { ImportDeps } from "../../../operator/redis/patience.ts";
+import { makeFolder } from "../temporary-folder.ts";
 import { waitFor } from "../wait-for.ts";
-import { type ImportRun, makeFolder, startProgram, type TestEnd } from "./import-bench.ts";
+import { type ImportRun, startProgram, type TestEnd } from "./import-bench.ts";
 
 /** Input for `bytesOf`. A string is read as hex digits, ignoring spaces. The parts of an array are concatenated. */
 export type Bytes = string | Buffer | readonly Bytes[];

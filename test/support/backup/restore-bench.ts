@@ -7,6 +7,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { onTestFinished } from "vitest";
 import { restoreExitCodeOf } from "../../../backup/restore/exit-codes.ts";
 import { runRestore } from "../../../backup/restore/run-restore.ts";
 import { type Clock, SystemClock } from "../../../node/base/clock.ts";
@@ -140,4 +141,11 @@ export class RestoreBench {
     }
     upstream.end();
   }
+}
+
+/** Starts a bench that stops after the current test. Call it in a test or in `beforeEach`. */
+export async function startBench(shapes: BenchShapes = {}): Promise<RestoreBench> {
+  const bench = await RestoreBench.start(shapes);
+  onTestFinished(() => bench.stop());
+  return bench;
 }

@@ -5,6 +5,7 @@
 
 import { createHash } from "node:crypto";
 import type { Socket } from "node:net";
+import { onTestFinished } from "vitest";
 import { present } from "../../../node/base/assert.ts";
 import { type Clock, SystemClock } from "../../../node/base/clock.ts";
 import { type Logger, silentLogger } from "../../../node/base/log.ts";
@@ -240,8 +241,16 @@ export class Harness {
   }
 }
 
+/** Starts a harness that stops after the current test and its `afterEach` hooks. Call it in a test or in `beforeEach`. */
+export function startHarness(options: HarnessOptions = {}): Promise<Harness> {
+  const harness = new Harness(options);
+  onTestFinished(() => harness.stop());
+  return harness.start();
+}
+
 /**
- * Starts three nodes with three tables. In the table `default`, node 0 leads the keys `a` and `b`, node 1 `c`, and node 2 `d`.
+ * Like `startHarness`, for three nodes with three tables.
+ * In the table `default`, node 0 leads the keys `a` and `b`, node 1 `c`, and node 2 `d`.
  */
 export function startThreeNodes(options: HarnessOptions = {}): Promise<Harness> {
   const tables = [
@@ -249,7 +258,7 @@ export function startThreeNodes(options: HarnessOptions = {}): Promise<Harness> 
     { name: "orders", slots: 4, password: "pw" },
     { name: "open", slots: 4 },
   ];
-  return new Harness({ nodeCount: 3, tables, adminPassword: "root", hasUserStore: true, ...options }).start();
+  return startHarness({ nodeCount: 3, tables, adminPassword: "root", hasUserStore: true, ...options });
 }
 
 function makeTopology(options: HarnessOptions): Topology {

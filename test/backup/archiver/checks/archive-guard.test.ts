@@ -10,6 +10,7 @@ import { checksFolder, logFolder, logKey, parseStamp } from "../../../../backup/
 import { verifyTable } from "../../../../backup/archive/verify-table.ts";
 import { present } from "../../../../node/base/assert.ts";
 import { ArchiverWorld, DAY_MS, FOLDER, ORDERS } from "../../../support/backup/archiver-world.ts";
+import { startWorld } from "../../../support/backup/started-archiver.ts";
 import { CLUSTER } from "../../../support/topology-arbitrary.ts";
 
 const HOUR_MS = 3_600_000;
@@ -19,11 +20,8 @@ const BACKUP = { id: "1", name: "kept", isHeld: true };
 /**
  * Starts an archiver, and archives two rounds of base copies, each followed by writes. A named backup lies between the rounds.
  */
-async function startWorld(options?: Parameters<ArchiverWorld["startArchiver"]>[0]) {
-  const world = await ArchiverWorld.create();
-  await world.write(20);
-  const running = world.startArchiver(options);
-  await world.archived();
+async function startTwoRounds(options?: Parameters<ArchiverWorld["startArchiver"]>[0]) {
+  const { world, running } = await startWorld(options);
   const earlyMs = await world.write();
   await world.archived();
   world.wanted = [{ ...BACKUP, ...world.recordMoment() }];
@@ -92,7 +90,7 @@ const LOSSES: [string, (key: string, times: Times) => boolean, [boolean, boolean
 test.each(LOSSES)(
   "a running archiver reports damage and corrects its windows after the loss of %s",
   async (_what, isRemoved, kept) => {
-    const { world, earlyMs, ...times } = await startWorld();
+    const { world, earlyMs, ...times } = await startTwoRounds();
     remove(world, (key) => isRemoved(key, times));
     await awaitDamage(world);
     const { damage } = world.report ?? {};
@@ -107,7 +105,7 @@ describe("after a restart", () => {
   test.each(LOSSES.filter(([what]) => /^(everything|the base|the oldest)/.test(what)))(
     "the archiver detects objects that were deleted while it was down: %s",
     async (_what, isRemoved) => {
-      const { world, running, earlyMs, ...times } = await startWorld();
+      const { world, running, earlyMs, ...times } = await startTwoRounds();
       await running.stop();
       world.reportedMs = times.lateMs;
       remove(world, (key) => isRemoved(key, times));
@@ -119,7 +117,7 @@ describe("after a restart", () => {
   );
 
   test("the archiver still reports earlier damage, until the missing objects are restored", async () => {
-    const { world, running, earlyMs, secondCopyMs } = await startWorld();
+    const { world, running, earlyMs, secondCopyMs } = await startTwoRounds();
     const removed = remove(world, (key) => key.includes("/base/") && timeOf(key) < secondCopyMs);
     await awaitDamage(world);
     await expectTrueWindows(world);
@@ -178,14 +176,14 @@ test("if archiving is turned on again after a table's windows expired, the new w
 });
 
 test("a ready backup fails with BackupMissing when its JSON document is deleted", async () => {
-  const { world } = await startWorld();
+  const { world } = await startTwoRounds();
   remove(world, (key) => key.includes("/backups/"));
   await world.until(() => backupOf(world)?.state === "failed");
   expect(backupOf(world)?.problem?.reason).toBe("BackupMissing");
 });
 
 test("a damaged backup of a deleted table stays failed across an archiver restart, until its objects are restored", async () => {
-  const { world, running } = await startWorld();
+  const { world, running } = await startTwoRounds();
   world.table = undefined;
   world.epoch++;
   await world.until(() => world.report === undefined);
@@ -211,7 +209,7 @@ test("a damaged backup of a deleted table stays failed across an archiver restar
 });
 
 test("the probes for missing objects stay within the daily budget of LIST and GET requests", async () => {
-  const { world } = await startWorld();
+  const { world } = await startTwoRounds();
   const counts = { put: 0, get: 0, list: 0, delete: 0 };
   const passMinutes = (minutes: number) => {
     const untilMs = world.clock.wallMs() + minutes * 60_000;
@@ -240,7 +238,7 @@ describe("the periodic check of the archive", () => {
     ["a base copy part", (key: string, times: Times) => /\/base\/.*\d$/.test(key) && timeOf(key) >= times.secondCopyMs],
     ["a log object", (key: string, times: Times) => key.includes("/log/") && timeOf(key) >= times.lateMs],
   ])("finds a flipped bit in %s, and passes again after the repair", async (_what, isHit) => {
-    const { world, earlyMs, ...times } = await startWorld(options);
+    const { world, earlyMs, ...times } = await startTwoRounds(options);
     expect(await awaitNextCheck(world)).toBe("Passed");
     const hit = [...world.store.objects].filter(([key]) => isHit(key, times));
     const [key] = present(hit.toSorted((a, b) => b[1].length - a[1].length)[0], "the largest object");
@@ -255,7 +253,7 @@ describe("the periodic check of the archive", () => {
   });
 
   test("keeps a backup failed even if more objects are damaged than the stored check result can list", async () => {
-    const { world, running, earlyMs, lateMs } = await startWorld();
+    const { world, running, earlyMs, lateMs } = await startTwoRounds();
     await running.stop();
     const logs = [...world.store.objects].filter(([key]) => key.startsWith(logFolder(FOLDER)));
     const [key, bytes] = present(
@@ -309,7 +307,7 @@ describe("the periodic check of the archive", () => {
   });
 
   test("does not mistake deletions by retention for damage, and neither do the probes", async () => {
-    const { world } = await startWorld({ ...options, retentionMs: DAY_MS });
+    const { world } = await startTwoRounds({ ...options, retentionMs: DAY_MS });
     const firstKeys = [...world.store.objects.keys()];
     for (let step = 0; step < 7; step++) {
       await world.write();

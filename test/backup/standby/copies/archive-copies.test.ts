@@ -1,7 +1,5 @@
-import { mkdtempSync, readdirSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
+import { readdirSync } from "node:fs";
+import { afterEach, beforeAll, expect, test } from "vitest";
 import { packDocument } from "../../../../backup/archive/container.ts";
 import type { StoredBase } from "../../../../backup/archive/core/chain.ts";
 import { baseFolder, basePartKey, tableFolder, tableKey } from "../../../../backup/archive/names.ts";
@@ -17,12 +15,13 @@ import { sizeOfEntries } from "../../../../node/shard/copies/copy-ranges.ts";
 import { FOLDER, ORDERS } from "../../../support/backup/archiver-world.ts";
 import { MemoryObjectStore } from "../../../support/backup/memory-object-store.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
+import { makeSuiteFolder } from "../../../support/temporary-folder.ts";
 import { CLUSTER } from "../../../support/topology-arbitrary.ts";
 
 const OPTIONS = { cacheBytes: 16 * 1024 * 1024, segmentBytes: 4 * 1024 * 1024 };
 const { signal } = new AbortController();
 const store = new MemoryObjectStore();
-const scratchDirectory = mkdtempSync(join(tmpdir(), "pika-copies-"));
+const scratchDirectory = makeSuiteFolder();
 const copies = new ArchiveCopies({ store, clock: new SystemClock(), logger: silentLogger, scratchDirectory });
 let base: StoredBase;
 let step: SlotStep;
@@ -87,7 +86,6 @@ beforeAll(async () => {
 });
 
 afterEach(() => expect(readdirSync(scratchDirectory)).toEqual([]));
-afterAll(() => rmSync(scratchDirectory, { recursive: true }));
 
 test("openBase reproduces a slot from a base copy with several parts", async () => {
   expect(base.copy.partCount).toBeGreaterThan(3);

@@ -8,7 +8,6 @@ import { waitFor } from "../../../support/wait-for.ts";
 /** Starts three nodes behind a round-robin TCP load balancer. */
 async function startBehindBalancer() {
   const cluster = await startThreeNodes();
-  onTestFinished(() => cluster.stop());
   let count = 0;
   const balancer = createServer((client) => {
     const node = connect(cluster.node(count++ % 3).port, "127.0.0.1");

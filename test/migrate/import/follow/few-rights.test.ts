@@ -6,7 +6,8 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { finish, follow } from "../../../support/backup/follow-bench.ts";
-import { makeFolder, readAll, startRedis } from "../../../support/backup/import-bench.ts";
+import { readAll, startRedis } from "../../../support/backup/import-bench.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const LIBRARY = "#!lua name=lib\nredis.register_function('f', function() return 1 end)";

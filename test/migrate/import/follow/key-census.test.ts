@@ -3,7 +3,7 @@
  * `finish` may report success only after it has made the target equal to the source again.
  */
 
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { workKeyOf } from "../../../../operator/redis/writer/work-keys.ts";
 import { reported, startSteps } from "../../../support/backup/final-steps-bench.ts";
 import { finish, follow, newStateFile } from "../../../support/backup/follow-bench.ts";
@@ -42,7 +42,6 @@ test("import finish finds and deletes an extra key in the target, and ignores an
 
 test("import finish copies keys again that the target lost in a leader change", async () => {
   const cluster = await startThreeNodes();
-  onTestFinished(() => cluster.stop());
   const target = await openEnd(cluster.node(0).port);
   const { stateFile } = await startFollowing(target, ["c"]);
   cluster.move(1, 2);

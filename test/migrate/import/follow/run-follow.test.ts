@@ -14,7 +14,8 @@ import { messageOf, OperatingError } from "../../../../node/base/errors.ts";
 import { readAddress } from "../../../../operator/redis/address.ts";
 import { Server } from "../../../../operator/redis/server.ts";
 import { createDeps, finish, follow, whileWriting } from "../../../support/backup/follow-bench.ts";
-import { makeFolder, readAll, startProxy, startRedis, startTable } from "../../../support/backup/import-bench.ts";
+import { readAll, startProxy, startRedis, startTable } from "../../../support/backup/import-bench.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 test("import --follow copies a table's JSON and Bloom filter writes without a second full pass", async () => {

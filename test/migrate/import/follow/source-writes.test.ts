@@ -1,10 +1,11 @@
 /** Tests that `finish` succeeds if and only if the source's writers have stopped and the import could see all keys. */
 
 import { join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { finish, follow, startTableWithoutLogs, whileWriting } from "../../../support/backup/follow-bench.ts";
-import { makeFolder, startRedis, startTable, type TestEnd } from "../../../support/backup/import-bench.ts";
+import { startRedis, startTable, type TestEnd } from "../../../support/backup/import-bench.ts";
 import { startThreeNodes } from "../../../support/nodes/server-harness.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 
 const STILL_WRITTEN = /^the source still takes writes: .*the import keeps following$/;
 
@@ -160,7 +161,6 @@ test("import finish does not mistake the expiring fields of a large hash for wri
 
 test("import finish reports a new key that the source's user may not read, although the feed got no event for it", async () => {
   const [cluster, target] = await Promise.all([startThreeNodes(), startRedis()]);
-  onTestFinished(() => cluster.stop());
   cluster.setRules("app", "~app:* &* +@all");
   const owner = await cluster.owner(0, "SET app:1 v");
   const stateFile = await startFollowing({ url: `redis://orders_app:pw@127.0.0.1:${cluster.node(0).port}` }, target);

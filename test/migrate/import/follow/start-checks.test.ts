@@ -1,7 +1,7 @@
 /** Tests that `pika import --follow` refuses to delete target keys that clearly belong to others, and reports what it deletes. */
 
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { compare } from "../../../support/backup/compare-bench.ts";
 import { finish, follow, newStateFile, whileWriting } from "../../../support/backup/follow-bench.ts";
 import { importBetween, startRedis, startTable } from "../../../support/backup/import-bench.ts";
@@ -99,7 +99,6 @@ describe("a stopped import", () => {
 
 test("import and compare refuse a source and a target that are the same table under different users", async () => {
   const cluster = await startThreeNodes();
-  onTestFinished(() => cluster.stop());
   cluster.setRules("app", "~* +@all -cluster -pkcluster");
   const [owner, user] = ["orders", "orders_app"].map(
     (login, node) => `redis://${login}:pw@127.0.0.1:${cluster.node(node).port}`,

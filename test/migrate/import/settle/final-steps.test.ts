@@ -1,6 +1,6 @@
 /** Tests the last steps of an import: copying function libraries, and detecting acknowledged writes that the target has lost. */
 
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import type { FinalSteps } from "../../../../migrate/import/follow/ports.ts";
 import { RecentNames } from "../../../../migrate/import/settle/recent-names.ts";
 import { reported, SETTLED, startSteps } from "../../../support/backup/final-steps-bench.ts";
@@ -121,7 +121,6 @@ test("import finish fails until a replica of the target has confirmed the last w
 
 test("a leader change in the target table marks unconfirmed keys for recopying, even if no connection breaks", async () => {
   const [source, cluster] = await Promise.all([startRedis(), startThreeNodes()]);
-  onTestFinished(() => cluster.stop());
   const target = await openEnd(cluster.node(0).port);
   const steps = await startSteps(source.url, target.url);
   await target.ask("SET", "c", "1");

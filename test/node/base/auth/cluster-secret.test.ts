@@ -1,17 +1,16 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { readSecrets, SecretFile, secretIdOf, secretsOf } from "../../../../node/base/auth/cluster-secret.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 
 let directory: string;
 let file: string;
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), "pika-secret-"));
+  directory = makeFolder();
   file = join(directory, "secret");
 });
-afterEach(() => rmSync(directory, { recursive: true }));
 
 test.each<[string, readonly string[] | RegExp]>([
   ["one\n", ["one"]],

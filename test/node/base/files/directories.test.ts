@@ -1,15 +1,14 @@
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { makeDirectory } from "../../../../node/base/files/directories.ts";
 import { canRun } from "../../../support/not-run.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 
 let root: string;
 beforeEach(() => {
-  root = mkdtempSync(join(tmpdir(), "directories-"));
+  root = makeFolder();
 });
-afterEach(() => rmSync(root, { recursive: true }));
 
 test("makeDirectory creates missing parents, and succeeds if the directory already exists", () => {
   const path = join(root, "a", "b", "c");

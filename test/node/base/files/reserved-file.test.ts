@@ -1,12 +1,11 @@
-import { link, mkdtemp, readFile, rm, stat } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { link, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { replaceReservedFile } from "../../../../node/base/files/reserved-file.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 
 async function makePath(): Promise<string> {
-  const directory = await mkdtemp(join(tmpdir(), "pika-reserved-"));
-  onTestFinished(() => rm(directory, { recursive: true }));
+  const directory = makeFolder();
   return join(directory, "file");
 }
 

@@ -1,17 +1,16 @@
 import { randomBytes } from "node:crypto";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, truncateSync, unlinkSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, readdirSync, statSync, truncateSync, unlinkSync } from "node:fs";
 import { basename, join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { findShortTable, type LevelTable, listLevelTables } from "../../../../node/base/level-files/level-tables.ts";
 import { verifyTable } from "../../../../node/base/level-files/table-blocks.ts";
 import { writeLevelDatabase } from "../../../support/storage/level-directory.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 
 let location: string;
 beforeEach(() => {
-  location = join(mkdtempSync(join(tmpdir(), "pika-level-tables-")), "database");
+  location = join(makeFolder(), "database");
 });
-afterEach(() => rmSync(join(location, ".."), { recursive: true, force: true }));
 
 /** Writes enough data for several SST files, some of which replace earlier ones. */
 async function fill(): Promise<readonly LevelTable[]> {

@@ -1,15 +1,14 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, describe, expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { readSecrets } from "../../../../node/base/auth/cluster-secret.ts";
 import { decodeText } from "../../../../node/base/text/encoding.ts";
 import { readManifest } from "../../../../operator/api/v1alpha1/manifest.ts";
 import { readFiles } from "../../../../operator/cli/local/manifest-files.ts";
 import { readEtcdCredentials } from "../../../../operator/manager/store/etcd-credentials.ts";
+import { makeSuiteFolder } from "../../../support/temporary-folder.ts";
 
-const folder = mkdtempSync(join(tmpdir(), "pika-encodings-"));
-afterAll(() => rmSync(folder, { recursive: true }));
+const folder = makeSuiteFolder();
 
 const utf32 = (text: string) => Buffer.from(Uint32Array.from([...text], (one) => one.codePointAt(0) ?? 0).buffer);
 const utf16 = (text: string) => Buffer.from(text, "utf16le");

@@ -1,15 +1,10 @@
 import { type AddressInfo, connect as connectPlain, createServer, type Socket } from "node:net";
 import { connect } from "node:tls";
-import { afterEach, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { TlsAcceptor } from "../../../../node/base/tls/acceptor.ts";
 import { fixedTls, type TlsMaterial } from "../../../../node/base/tls/credentials.ts";
 import { TestCa } from "../../../support/network/certificates.ts";
 import { waitFor } from "../../../support/wait-for.ts";
-
-const cleanups: (() => void)[] = [];
-afterEach(() => {
-  for (const cleanup of cleanups.splice(0).reverse()) cleanup();
-});
 
 let good: Required<TlsMaterial>;
 beforeAll(async () => {
@@ -29,12 +24,12 @@ async function listen() {
   });
   const server = createServer((socket) => acceptor.accept(socket));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  cleanups.push(() => void server.close());
+  onTestFinished(() => void server.close());
   const { port } = server.address() as AddressInfo;
   const dial = (): Socket => {
     const socket = connectPlain(port, "127.0.0.1");
     socket.on("error", () => undefined);
-    cleanups.push(() => void socket.destroy());
+    onTestFinished(() => void socket.destroy());
     return socket;
   };
   return { acceptor, reported, port, dial };
@@ -54,7 +49,7 @@ test("the acceptor counts a connection as pending, and passes it on only after t
   await waitFor(() => got === "hello", { what: "the echo" });
   expect([reported, acceptor.pendingCount]).toEqual([["right"], 0]);
   const nameless = connect({ host: "127.0.0.1", port, ca: good.ca });
-  cleanups.push(() => void nameless.destroy());
+  onTestFinished(() => void nameless.destroy());
   await waitFor(() => reported.length === 2, { what: "the second" });
   expect(reported[1]).toBe("none");
 });

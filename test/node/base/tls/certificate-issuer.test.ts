@@ -3,9 +3,8 @@
 import { execFile } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { writeFile } from "node:fs/promises";
 import type { AddressInfo } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect, createServer } from "node:tls";
 import { promisify } from "node:util";
@@ -14,6 +13,7 @@ import { type Issued, issueCa, issueCertificate } from "../../../../node/base/tl
 import { certificateNames, etcdClientName, etcdPeerName } from "../../../../operator/resources/certificates.ts";
 import type { CertificateRole } from "../../../../operator/resources/child-names.ts";
 import { canRun } from "../../../support/not-run.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 
 const DAY_MS = 86_400_000;
 const PLACE = { namespace: "team", name: "demo", clusterDomain: "cluster.local" };
@@ -124,23 +124,19 @@ const hasOpenssl = await promisify(execFile)("openssl", ["version"]).then(
 test.runIf(canRun("openssl's verdict on certificates", hasOpenssl ? "" : "no openssl"))(
   "an issued certificate passes openssl verify -x509_strict",
   async () => {
-    const folder = await mkdtemp(join(tmpdir(), "pika-certificates-"));
-    try {
-      const leaf = await issue("manager", authority);
-      await writeFile(join(folder, "ca.crt"), authority.certificate);
-      await writeFile(join(folder, "tls.crt"), leaf.certificate);
-      const host = ["-verify_hostname", "demo-manager-1.demo-manager.team.svc.cluster.local"];
-      for (const purpose of ["sslserver", "sslclient"]) {
-        const flags = ["verify", "-x509_strict", "-check_ss_sig", "-purpose", purpose, ...host, "-CAfile"];
-        const { stdout } = await promisify(execFile)("openssl", [
-          ...flags,
-          join(folder, "ca.crt"),
-          join(folder, "tls.crt"),
-        ]);
-        expect(stdout).toMatch(/OK\s*$/);
-      }
-    } finally {
-      await rm(folder, { recursive: true });
+    const folder = makeFolder();
+    const leaf = await issue("manager", authority);
+    await writeFile(join(folder, "ca.crt"), authority.certificate);
+    await writeFile(join(folder, "tls.crt"), leaf.certificate);
+    const host = ["-verify_hostname", "demo-manager-1.demo-manager.team.svc.cluster.local"];
+    for (const purpose of ["sslserver", "sslclient"]) {
+      const flags = ["verify", "-x509_strict", "-check_ss_sig", "-purpose", purpose, ...host, "-CAfile"];
+      const { stdout } = await promisify(execFile)("openssl", [
+        ...flags,
+        join(folder, "ca.crt"),
+        join(folder, "tls.crt"),
+      ]);
+      expect(stdout).toMatch(/OK\s*$/);
     }
   },
 );

@@ -1,6 +1,6 @@
 /** Tests a node's replies to forwarded messages, including messages that the current release never sends. */
 
-import { afterEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { MAX_OPEN_BYTES, MAX_OPEN_CALLS, MAX_WATCHES } from "../../../../node/calls/forwarding/answered-peer.ts";
 import { RunReplies } from "../../../../node/calls/forwarding/peer-replies.ts";
@@ -11,13 +11,12 @@ import type { ForwardReply } from "../../../../node/wire/forwarding/forward-repl
 import type { ForwardRunReply } from "../../../../node/wire/forwarding/forward-run.ts";
 import type { WatchMade } from "../../../../node/wire/forwarding/watch.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
-import { Harness, type HarnessOptions } from "../../../support/nodes/server-harness.ts";
+import { type Harness, type HarnessOptions, startHarness } from "../../../support/nodes/server-harness.ts";
 import { createCalls } from "../../../support/nodes/test-calls.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;
 let harness: Harness | undefined;
-afterEach(() => harness?.stop());
 
 /** A fake link that records the replies by request id, with one text for each command. */
 class RecordingLink {
@@ -59,7 +58,7 @@ class RecordingLink {
 
 /** Starts a node that leads both slots of a table. The keys `b` and `c` are in slot 0, and `a` is in slot 1. */
 async function start(options: HarnessOptions & { readonly knowsNoTables?: boolean } = {}) {
-  harness = await new Harness({ tables: [{ name: "default", slots: 2 }], ...options }).start();
+  harness = await startHarness({ tables: [{ name: "default", slots: 2 }], ...options });
   const { executors, calls } = harness.node(0);
   const { forwardingServer: serving, turn } = options.knowsNoTables ? createCalls({ executors }) : calls;
   const link = new RecordingLink() as RecordingLink & PeerLink;

@@ -1,14 +1,10 @@
-import { afterEach, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import type { WaitQuestion } from "../../../../node/calls/multi-slot/replica-waits.ts";
 import { command } from "../../../support/clients/resp-client.ts";
-import { Harness } from "../../../support/nodes/server-harness.ts";
+import { type Harness, startHarness } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-let harness: Harness | undefined;
-afterEach(async () => {
-  await harness?.stop();
-  harness = undefined;
-});
+let harness: Harness;
 
 /** Starts two nodes with four slots. Node i reports `counts[i]` followers, and `asked[i]` records its WAIT requests. */
 async function start(counts: readonly number[]) {
@@ -22,7 +18,7 @@ async function start(counts: readonly number[]) {
       if (question.timeoutMs > 0) setTimeout(() => resolve(count), question.timeoutMs);
     });
   };
-  harness = await new Harness({ nodeCount: 2, tables: [{ name: "default", slots: 4 }], waitFollowers }).start();
+  harness = await startHarness({ nodeCount: 2, tables: [{ name: "default", slots: 4 }], waitFollowers });
   return { asked, client: await harness.client(0) };
 }
 
@@ -58,7 +54,7 @@ test("WAIT without an earlier write covers all slots, and is cancelled when the 
 test("WAIT returns 0 after a multi-slot write while one of those slots has no leader", async () => {
   const { client } = await start([2, 1]);
   await client.send(command("MSET", "b", 1, "c", 1) + command("WAIT", 1, 20)).expect("+OK\r\n:1\r\n");
-  const { topology } = harness as Harness;
+  const { topology } = harness;
   const assignments = [...topology.value.assignments].map(
     ([id, slots]) => [id, slots.map((slot, i) => (i === 1 ? { ...slot, leader: -1 } : slot))] as const,
   );
@@ -69,7 +65,7 @@ test("WAIT returns 0 after a multi-slot write while one of those slots has no le
 test("WAIT blocks only its own client, and returns when that client half-closes its connection", async () => {
   const { client } = await start([0, 0]);
   client.send(command("SET", "a", 1) + command("WAIT", 1, 0));
-  const other = await (harness as Harness).client(0);
+  const other = await harness.client(0);
   await other.send(command("GET", "a")).expect("$1\r\n1\r\n");
   client.socket.end();
   await client.expect("+OK\r\n:0\r\n");
@@ -97,7 +93,7 @@ test("WAITAOF asks each leader whether it and its followers have synced the writ
       asked.push([index, [...(slots ?? [])], sync?.leaderCount, count, timeoutMs]);
       return Promise.resolve(answers[index] ?? 0);
     };
-  harness = await new Harness({ nodeCount: 2, tables: [{ name: "default", slots: 4 }], waitFollowers }).start();
+  harness = await startHarness({ nodeCount: 2, tables: [{ name: "default", slots: 4 }], waitFollowers });
   const client = await harness.client(0);
   await client.send(command("SET", "b", 1) + command("WAITAOF", 1, 2, 0)).expect("+OK\r\n*2\r\n:1\r\n:2\r\n");
   await client.send(command("SET", "c", 1) + command("WAITAOF", 1, 1, 50)).expect("+OK\r\n*2\r\n:0\r\n:1\r\n");

@@ -4,24 +4,21 @@ import { afterEach, expect, test } from "vitest";
 import { command } from "../../../support/clients/resp-client.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { testMemory } from "../../../support/limits/test-memory.ts";
-import { Harness } from "../../../support/nodes/server-harness.ts";
+import { startHarness } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const VALUE = "0123456789".repeat(300_000);
 const REPLY = `$${VALUE.length}\r\n${VALUE}\r\n`;
 const LIMIT = { ...testMemory };
 
-let harness: Harness | undefined;
-afterEach(async () => {
+afterEach(() => {
   Object.assign(testMemory, LIMIT);
-  await harness?.stop();
 });
 
 /** Starts two nodes. Node 0 leads the key `b`, which holds a long string. `runs` counts the long commands in progress. */
 async function start() {
   const clock = new VirtualClock();
-  const own = await new Harness({ clock, nodeCount: 2, tables: [{ name: "default", slots: 2 }] }).start();
-  harness = own;
+  const own = await startHarness({ clock, nodeCount: 2, tables: [{ name: "default", slots: 2 }] });
   const other = await own.client();
   await other.send(command("SET", "b", VALUE)).expect("+OK\r\n");
   const [executor] = own.executors.leading(1 as never);

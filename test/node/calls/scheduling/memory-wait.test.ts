@@ -4,7 +4,7 @@ import { afterEach, expect, test } from "vitest";
 import { command } from "../../../support/clients/resp-client.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { testMemory } from "../../../support/limits/test-memory.ts";
-import { Harness } from "../../../support/nodes/server-harness.ts";
+import { type Harness, startHarness } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const LIMIT = { ...testMemory };
@@ -17,15 +17,14 @@ const MANY_KEYS = Array.from({ length: 10_000 }, (_, i) => `{b}${i}`);
 const QUEUED = "+OK\r\n+QUEUED\r\n+QUEUED\r\n";
 
 let harness: Harness | undefined;
-afterEach(async () => {
+afterEach(() => {
   Object.assign(testMemory, LIMIT);
-  await harness?.stop();
 });
 
 /** Starts two nodes, of which node 0 leads the key `b`. The nodes refuse and count all memory requests above 9 MiB. */
 async function start(node = 0) {
   const clock = new VirtualClock();
-  harness = await new Harness({ clock, nodeCount: 2, tables: [{ name: "default", slots: 2 }] }).start();
+  harness = await startHarness({ clock, nodeCount: 2, tables: [{ name: "default", slots: 2 }] });
   const client = await harness.client(node);
   await client.send(command("SETBIT", "b", 39_999_999, 1)).expect(":0\r\n");
   const refused = { count: 0 };

@@ -3,7 +3,7 @@
  * Each read of the clock advances it by a fixed time, so the measured costs do not depend on the machine.
  */
 
-import { afterEach, expect, test, vi } from "vitest";
+import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
 import type { Decoded } from "../../../support/clients/reply-decoder.ts";
 import { RespClient } from "../../../support/clients/resp-client.ts";
@@ -14,19 +14,13 @@ import { waitFor } from "../../../support/wait-for.ts";
 const SLOW_SCRIPT = "redis.call('incr', 'n') for i = 1, ARGV[1] do end return redis.call('get', 'n')";
 const SLOW_ROUNDS = "3750000";
 
-const cleanups: (() => unknown)[] = [];
-afterEach(async () => {
-  vi.restoreAllMocks();
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
+afterEach(() => void vi.restoreAllMocks());
 
 async function start(readingMs = 0.2) {
   const node = await LiveNode.start({ slots: 1 });
   const socket = await RespClient.connect(node.port);
-  cleanups.push(
-    () => node.stop(),
-    () => socket.close(),
-  );
+  onTestFinished(() => node.stop());
+  onTestFinished(() => socket.close());
   let nowMs = performance.now();
   vi.spyOn(SystemClock.prototype, "monotonicMs").mockImplementation(() => (nowMs += readingMs));
   const send = (...commands: string[][]) => socket.pipeline(...commands);
@@ -69,7 +63,7 @@ test("a 15 ms EXEC is split into time slices only if another table competes for 
 test("a pipeline of time-sliced scripts lets the other clients of its table run between the scripts", async () => {
   const { node, send, ask, compete, holds } = await start(0.1);
   const other = await RespClient.connect(node.port);
-  cleanups.push(() => other.close());
+  onTestFinished(() => other.close());
   await ask("set", "n", "0");
   // With this low weight, committing one script is enough to put the table above its share of the thread.
   node.calls.account.shares.of(1).weight = 1 / 4;
@@ -133,7 +127,7 @@ test("a time-sliced EXEC is aborted if a watched key changes just before it lock
   const replies = send(["multi"], ...Array.from({ length: 75 }, () => ["sunionstore", "n", "none"]), ["exec"]);
   const goOn = await reserved;
   const other = await RespClient.connect(node.port);
-  cleanups.push(() => other.close());
+  onTestFinished(() => other.close());
   await other.exchange([["set", "n", "changed"]]);
   goOn();
   expect([(await replies).at(-1), await ask("get", "n")]).toEqual([null, "changed"]);

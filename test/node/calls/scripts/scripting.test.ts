@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import { afterEach, describe, expect, it, vi } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
 import { OutboundPeer } from "../../../../node/calls/outbound-peer.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
@@ -7,7 +7,7 @@ import type { Decoded } from "../../../support/clients/reply-decoder.ts";
 import { command, RespClient } from "../../../support/clients/resp-client.ts";
 import { testMemory } from "../../../support/limits/test-memory.ts";
 import { LiveNode } from "../../../support/nodes/live-node.ts";
-import { Harness } from "../../../support/nodes/server-harness.ts";
+import { type Harness, startHarness } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 type Ask = (...command: string[]) => Promise<Decoded>;
@@ -24,19 +24,14 @@ const DAWDLE = `local function ms() local t = redis.call('time') return t[1] * 1
 const failure = (text: string) => ({ error: expect.stringContaining(text) });
 
 let harness: Harness;
-const cleanups: (() => unknown)[] = [];
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
 
 async function start(): Promise<void> {
-  harness = await new Harness({ nodeCount: 3, tables: TABLES }).start();
-  cleanups.push(() => harness.stop());
+  harness = await startHarness({ nodeCount: 3, tables: TABLES });
 }
 
 async function connectTo(port: number): Promise<Ask> {
   const socket = await RespClient.connect(port);
-  cleanups.push(() => socket.close());
+  onTestFinished(() => socket.close());
   return (...parts) => socket.call(parts);
 }
 
@@ -151,7 +146,7 @@ describe("while one node is unresponsive", () => {
     const spy = vi.spyOn(OutboundPeer.prototype, "send").mockImplementation(function (this: OutboundPeer, ...message) {
       return this.link.peer === self || send.apply(this, message);
     });
-    cleanups.push(() => spy.mockRestore());
+    onTestFinished(() => spy.mockRestore());
   }
 
   it("a long EVAL, SCRIPT LOAD and an EVALSHA that must fetch its script are still answered", async () => {
@@ -171,7 +166,7 @@ describe("a long script", () => {
     const [runner, other] = [await connect(1), await connect(2)];
     await other("config", "set", "lua-time-limit", "20");
     const starved = vi.spyOn(SystemClock.prototype, "cpuMs").mockReturnValue(0);
-    cleanups.push(() => starved.mockRestore());
+    onTestFinished(() => starved.mockRestore());
     const ended = runner("eval", "while true do end", "0");
     await untilRunning();
     const [read, { running }] = [(await connect(0))("get", "k"), nodeAt(2).calls.scripting];
@@ -255,7 +250,7 @@ describe("a long script", () => {
 describe("on a node with a small cache", () => {
   async function startNode(): Promise<{ node: LiveNode; ask: Ask }> {
     const node = await LiveNode.start({ slots: 1, cacheBytes: 128 * 1024 });
-    cleanups.push(async () => {
+    onTestFinished(async () => {
       await node.stop();
       expect(node.complaints).toEqual([]);
     });
@@ -281,7 +276,7 @@ describe("on a node with a small cache", () => {
     const { ask } = await startNode();
     const { maxReplyBytes } = testMemory;
     testMemory.maxReplyBytes = 8 * 1024 * 1024;
-    cleanups.push(() => Object.assign(testMemory, { maxReplyBytes }));
+    onTestFinished(() => void Object.assign(testMemory, { maxReplyBytes }));
     const writeAnd = (hostile: string) => ask("eval", `redis.call('set', 'k', 1) ${hostile}`, "0");
     expect(await writeAnd("pcall(string.rep, ('x'):rep(1024), 2^20)")).toEqual(failure("OOM Script"));
     expect(await writeAnd("pcall(string.find, ('a'):rep(2e5), ('a?'):rep(2e5))")).toEqual(

@@ -1,6 +1,6 @@
 /** Scripts and transactions that take many event-loop iterations, on tables far larger than the cache. */
 
-import { afterEach, describe, expect, it, vi } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { nextTurn, SystemClock } from "../../../../node/base/clock.ts";
 import { RespClient } from "../../../support/clients/resp-client.ts";
 import { LinkedNodes } from "../../../support/nodes/linked-nodes.ts";
@@ -20,14 +20,9 @@ const DELETE_BY_SCAN = `local cursor, count = '0', 0
   return count`;
 const failure = (text: string) => ({ error: expect.stringContaining(text) });
 
-const cleanups: (() => unknown)[] = [];
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).reverse()) await cleanup();
-});
-
 async function start(slots: number) {
   const node = await LiveNode.start({ slots });
-  cleanups.push(async () => {
+  onTestFinished(async () => {
     await node.stop();
     expect(node.complaints).toEqual([]);
   });
@@ -36,7 +31,7 @@ async function start(slots: number) {
 
 async function connect(node: { readonly port: number }) {
   const socket = await RespClient.connect(node.port);
-  cleanups.push(() => socket.close());
+  onTestFinished(() => socket.close());
   const send = (commands: readonly Words[]) => socket.pipeline(...commands);
   const ask = (...words: Words) => socket.call(words);
   const exec = async (commands: readonly Words[]) => (await send([["multi"], ...commands, ["exec"]])).at(-1);
@@ -118,7 +113,7 @@ it("a long EXEC stays atomic without blocking the node or causing BUSY errors", 
 
 it("a follower applies a long script's writes in time slices, and shows none of them before the end", async () => {
   const nodes = await new LinkedNodes({ slots: 1, cacheBytes: 1024 * 1024 }).start();
-  cleanups.push(() => nodes.stop());
+  onTestFinished(() => nodes.stop());
   const { ask } = await connect(nodes.node(0).server);
   const { engine } = nodes.node(1).plane;
   const counts = new Set<number>();
@@ -194,7 +189,7 @@ describe("on a slow machine", () => {
   function slowDown(name: "cpuMs" | "monotonicMs", readingMs: number): void {
     let nowMs = performance.now();
     const spy = vi.spyOn(SystemClock.prototype, name).mockImplementation(() => (nowMs += readingMs));
-    cleanups.push(() => spy.mockRestore());
+    onTestFinished(() => spy.mockRestore());
   }
 
   it.each([

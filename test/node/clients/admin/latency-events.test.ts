@@ -30,24 +30,20 @@ it("the latency monitor keeps each second's worst sample that reaches the thresh
 it("LATENCY reports a command that waited for its leader, even when the slow log is off", async () => {
   const clock = new VirtualClock();
   const cluster = await startThreeNodes({ clock, server: { slowLogMicros: -1 } });
-  try {
-    const client = await cluster.client(0, "AUTH admin root", "CONFIG SET latency-monitor-threshold 100");
-    const release = cluster.links.hold("answers");
-    const read = client.call("GET c");
-    await waitFor(() => cluster.links.arrived.includes("GET"));
-    await clock.advance(250);
-    release();
-    await read;
-    const seconds = Math.floor(clock.wallMs() / 1000);
-    expect(await client.pipeline("LATENCY LATEST", "LATENCY HISTORY fast-command", "SLOWLOG LEN")).toEqual([
-      [["fast-command", seconds, 250, 250]],
-      [[seconds, 250]],
-      0,
-    ]);
-    expect(await client.call("LATENCY GRAPH fast-command")).toMatch(/^fast-command - high 250 ms.*\n#\n\n0\ns\n$/s);
-    expect(await client.call("LATENCY DOCTOR")).toContain("fast-command: 1 latency spikes");
-    expect(await client.pipeline("LATENCY RESET other", "LATENCY RESET", "LATENCY LATEST")).toEqual([0, 1, []]);
-  } finally {
-    await cluster.stop();
-  }
+  const client = await cluster.client(0, "AUTH admin root", "CONFIG SET latency-monitor-threshold 100");
+  const release = cluster.links.hold("answers");
+  const read = client.call("GET c");
+  await waitFor(() => cluster.links.arrived.includes("GET"));
+  await clock.advance(250);
+  release();
+  await read;
+  const seconds = Math.floor(clock.wallMs() / 1000);
+  expect(await client.pipeline("LATENCY LATEST", "LATENCY HISTORY fast-command", "SLOWLOG LEN")).toEqual([
+    [["fast-command", seconds, 250, 250]],
+    [[seconds, 250]],
+    0,
+  ]);
+  expect(await client.call("LATENCY GRAPH fast-command")).toMatch(/^fast-command - high 250 ms.*\n#\n\n0\ns\n$/s);
+  expect(await client.call("LATENCY DOCTOR")).toContain("fast-command: 1 latency spikes");
+  expect(await client.pipeline("LATENCY RESET other", "LATENCY RESET", "LATENCY LATEST")).toEqual([0, 1, []]);
 });

@@ -1,17 +1,10 @@
-import { afterEach, expect, it } from "vitest";
+import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { MAX_SHOWN_BYTES, quoteCommand } from "../../../../node/clients/admin/monitor-line.ts";
 import type { RespClient } from "../../../support/clients/resp-client.ts";
 import { SteppingClock } from "../../../support/clocks/stepping-clock.ts";
-import type { Harness } from "../../../support/nodes/server-harness.ts";
 import { startThreeNodes } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
-
-let cluster: Harness | undefined;
-afterEach(async () => {
-  await cluster?.stop();
-  cluster = undefined;
-});
 
 /** Returns the monitor's next `count` lines, with each client address replaced by `@`. */
 async function linesOf(monitor: RespClient, count: number): Promise<string[]> {
@@ -19,7 +12,7 @@ async function linesOf(monitor: RespClient, count: number): Promise<string[]> {
 }
 
 it("MONITOR shows each command of every node's clients once, with its database and with passwords redacted", async () => {
-  cluster = await startThreeNodes();
+  const cluster = await startThreeNodes();
   const monitor = await cluster.client(0, "MONITOR");
   const client = await cluster.client(2, "SELECT 3", "MSET c 1 d 2", "SLOWLOG LEN", "AUTH default secret");
   await client.pipeline("NONSENSE", "HELLO 2 AUTH default secret SETNAME n");
@@ -34,7 +27,7 @@ it("MONITOR shows each command of every node's clients once, with its database a
 });
 
 it.each(["b", "c"])("MONITOR shows the commands of a transaction only if they ran (key %s)", async (key) => {
-  cluster = await startThreeNodes();
+  const cluster = await startThreeNodes();
   const monitor = await cluster.client(0, "MONITOR");
   const watched = [`WATCH ${key}`, "MULTI", `GET ${key}`, "EXEC"];
   await cluster.client(0, ...watched.slice(1), ...watched, ...watched.toSpliced(1, 0, `SET ${key} 1`));
@@ -43,7 +36,7 @@ it.each(["b", "c"])("MONITOR shows the commands of a transaction only if they ra
 });
 
 it.each(["b", "c"])("MONITOR shows a script's commands once even if the script is restarted (key %s)", async (key) => {
-  cluster = await startThreeNodes({ clock: new SteppingClock() });
+  const cluster = await startThreeNodes({ clock: new SteppingClock() });
   const monitor = await cluster.client(0, "MONITOR");
   const client = await cluster.client(0);
   // The loop exceeds the time limit of one event-loop iteration, so the script is rolled back and rerun in slices.
@@ -55,7 +48,7 @@ it.each(["b", "c"])("MONITOR shows a script's commands once even if the script i
 });
 
 it("MONITOR shows only the tables that the connection may access, and all tables to the administrator", async () => {
-  cluster = await startThreeNodes();
+  const cluster = await startThreeNodes();
   const plain = await cluster.client(0, "MONITOR");
   const ofOrders = await cluster.client(0, "AUTH orders pw", "MONITOR");
   const admin = await cluster.client(2, "AUTH admin root", "MONITOR");
@@ -66,7 +59,7 @@ it("MONITOR shows only the tables that the connection may access, and all tables
 });
 
 it("SLOWLOG and CLIENT LIST show only the tables that the connection may access", async () => {
-  cluster = await startThreeNodes({ server: { slowLogMicros: 0 } });
+  const cluster = await startThreeNodes({ server: { slowLogMicros: 0 } });
   await cluster.client(0, "AUTH orders pw", "CLIENT SETNAME of-orders");
   await cluster.client(0, "SELECT open", "CLIENT SETNAME of-open");
   for (const [login, names] of [
@@ -82,7 +75,7 @@ it("SLOWLOG and CLIENT LIST show only the tables that the connection may access"
 });
 
 it("SLOWLOG shows only the administrator its own non-data commands and the commands sent before a login", async () => {
-  cluster = await startThreeNodes({ server: { slowLogMicros: 0 } });
+  const cluster = await startThreeNodes({ server: { slowLogMicros: 0 } });
   await cluster.client(0, "CLIENT SETNAME of-orders", "AUTH orders pw");
   const admin = await cluster.client(0, "AUTH admin root", "ECHO of-admin", "GET of-default");
   const namesFor = async (client: RespClient) =>
@@ -92,7 +85,7 @@ it("SLOWLOG shows only the administrator its own non-data commands and the comma
 });
 
 it("MONITOR works for the administrator of a cluster without a table `default`", async () => {
-  cluster = await startThreeNodes({ tables: [{ name: "orders", slots: 4, password: "pw" }] });
+  const cluster = await startThreeNodes({ tables: [{ name: "orders", slots: 4, password: "pw" }] });
   const monitor = await cluster.client(0, "AUTH admin root", "MONITOR");
   const admin = await cluster.client(1, "AUTH admin root");
   await cluster.client(1, "AUTH orders pw", "GET k");
@@ -103,7 +96,7 @@ it("MONITOR works for the administrator of a cluster without a table `default`",
 });
 
 it("other nodes feed a MONITOR again after their links reconnect, and stop after its RESET", async () => {
-  cluster = await startThreeNodes();
+  const cluster = await startThreeNodes();
   const { nodes, links } = cluster;
   const activeCount = () => nodes.filter(({ server }) => server.observers.isActive).length;
   const monitor = await cluster.client(0, "MONITOR");
@@ -119,7 +112,7 @@ it("other nodes feed a MONITOR again after their links reconnect, and stop after
 
 it("a monitor gets the number of commands that a slow link dropped, and is closed if it stops reading", async () => {
   const memory = { clientBytes: 32 * 1024 * 1024, limitBytes: Number.POSITIVE_INFINITY };
-  cluster = await startThreeNodes({ server: { memory } });
+  const cluster = await startThreeNodes({ server: { memory } });
   const monitor = await cluster.client(0, "MONITOR");
   const client = await cluster.client(1);
   const long = ["SET", "c", "x".repeat(MAX_SHOWN_BYTES)];
@@ -140,7 +133,7 @@ it("MONITOR truncates a long command, and shows how many bytes and arguments are
 });
 
 it("neither MONITOR nor SLOWLOG shows a password of the form `pika~<login>~<password>`", async () => {
-  cluster = await startThreeNodes({ server: { slowLogMicros: 0 } });
+  const cluster = await startThreeNodes({ server: { slowLogMicros: 0 } });
   const monitor = await cluster.client(0, "AUTH admin root", "MONITOR");
   const client = await cluster.client(2, "PING");
   const forms = ["AUTH #", "AUTH default #", "AUTH # x", "HELLO 2 AUTH default #", "HELLO 2 AUTH #", "HELLO AUTH #"];

@@ -7,7 +7,7 @@ import { listPlaneParameters } from "../../../../node/clients/admin/parameters.t
 import { nodeOptions } from "../../../../node/options/node-options.ts";
 import { command } from "../../../support/clients/resp-client.ts";
 import { openHarness } from "../../../support/nodes/open-nodes.ts";
-import { Harness } from "../../../support/nodes/server-harness.ts";
+import { startHarness } from "../../../support/nodes/server-harness.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 
 async function setUp() {
@@ -102,7 +102,7 @@ test("maxclients is capped by the open-file limit, both at startup and in CONFIG
 });
 
 test("only CLIENT NO-EVICT, and not NO-TOUCH, exempts a connection from maxmemory-clients", async () => {
-  const harness = await new Harness().start();
+  const harness = await startHarness();
   const redis = new Redis({ port: harness.port, host: "127.0.0.1", retryStrategy: () => null });
   onTestFinished(async () => {
     redis.disconnect();

@@ -1,11 +1,11 @@
 /** Tests the connections of a table that is deleted and then created again with the same name. */
 
 import { createHash } from "node:crypto";
-import { afterEach, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { tableId } from "../../../../node/meta/ids.ts";
 import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import type { RespClient } from "../../../support/clients/resp-client.ts";
-import { Harness, type HarnessTable } from "../../../support/nodes/server-harness.ts";
+import { type Harness, type HarnessTable, startHarness } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const OLD = tableId(1);
@@ -13,14 +13,13 @@ const NEW = tableId(7);
 const HASHES = [createHash("sha256").update("pw").digest("hex")];
 
 let harness: Harness;
-afterEach(() => harness.stop());
 
 async function start(table: Omit<HarnessTable, "slots">): Promise<void> {
   const tables = [
     { ...table, slots: 1 },
     { name: "other", slots: 1 },
   ];
-  harness = await new Harness({ tables, adminPassword: "root" }).start();
+  harness = await startHarness({ tables, adminPassword: "root" });
   const user = { name: "ann", id: 1, rules: "on ~* &* +@all", passwordHashes: HASHES };
   const withUser = { ...(harness.topology.value.tables.get(OLD) as TopologyTable), users: [user] };
   harness.topology.replace({ tables: new Map(harness.topology.value.tables).set(OLD, withUser) });

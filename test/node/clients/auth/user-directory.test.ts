@@ -1,4 +1,4 @@
-import { afterEach, expect, it } from "vitest";
+import { expect, it } from "vitest";
 import { type LogFields, silentLogger } from "../../../../node/base/log.ts";
 import type { Harness, HarnessOptions } from "../../../support/nodes/server-harness.ts";
 import { sha256, startThreeNodes } from "../../../support/nodes/server-harness.ts";
@@ -8,7 +8,6 @@ let cluster: Harness;
 async function start(options: HarnessOptions = {}): Promise<void> {
   cluster = await startThreeNodes(options);
 }
-afterEach(() => cluster.stop());
 
 const error = (pattern: RegExp) => ({ error: expect.stringMatching(pattern) });
 

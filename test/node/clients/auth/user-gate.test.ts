@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { tableId } from "../../../../node/meta/ids.ts";
 import type { RespClient } from "../../../support/clients/resp-client.ts";
 import { SteppingClock } from "../../../support/clocks/stepping-clock.ts";
@@ -11,7 +11,6 @@ let cluster: Harness;
 async function start(options: HarnessOptions = {}): Promise<void> {
   cluster = await startThreeNodes(options);
 }
-afterEach(() => cluster.stop());
 
 const error = (pattern: RegExp) => ({ error: expect.stringMatching(pattern) });
 const NO_KEY = { error: "NOPERM this user has no permissions to access one of the keys used as arguments" };

@@ -12,7 +12,6 @@ const errorOf = (pattern: RegExp) => ({ error: expect.stringMatching(pattern) })
 
 async function connect() {
   const cluster = await startThreeNodes({ tables: [{ name: "default", slots: 4, leaders: "Together" }] });
-  onTestFinished(() => cluster.stop());
   const client = await RespClient.connect(cluster.node(0).port);
   onTestFinished(() => client.close());
   return { cluster, client };

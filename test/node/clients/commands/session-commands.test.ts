@@ -1,17 +1,16 @@
 import { Redis } from "ioredis";
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { tableId } from "../../../../node/meta/ids.ts";
-import { Harness } from "../../../support/nodes/server-harness.ts";
+import { type Harness, startHarness } from "../../../support/nodes/server-harness.ts";
 
 let harness: Harness;
 let redis: Redis;
 beforeEach(async () => {
-  harness = await new Harness({ nodeCount: 2, tables: [{ name: "default", slots: 4 }] }).start();
+  harness = await startHarness({ nodeCount: 2, tables: [{ name: "default", slots: 4 }] });
   redis = new Redis({ port: harness.port, host: "127.0.0.1", retryStrategy: () => null });
 });
-afterEach(async () => {
+afterEach(() => {
   redis.disconnect();
-  await harness.stop();
 });
 
 const call = (...args: (string | number)[]): Promise<unknown> => redis.call(args[0] as string, ...args.slice(1));

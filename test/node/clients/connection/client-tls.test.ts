@@ -3,7 +3,7 @@
 import { X509Certificate } from "node:crypto";
 import { join } from "node:path";
 import type { ConnectionOptions, TLSSocket } from "node:tls";
-import { afterEach, beforeAll, expect, test } from "vitest";
+import { beforeAll, expect, onTestFinished, test } from "vitest";
 import { REREAD_MS } from "../../../../node/base/files/followed-file.ts";
 import type { ClientServer } from "../../../../node/clients/client-server.ts";
 import type { ClientTlsOptions } from "../../../../node/clients/connection/client-tls.ts";
@@ -22,14 +22,10 @@ const HALF_HELLO = Buffer.from([22, 3, 1, 2, 0, 1]);
 
 let authority: TestCa;
 let first: TestCertificate;
-const cleanups: (() => unknown)[] = [];
 
 beforeAll(async () => {
   authority = await TestCa.create("authority");
   first = await authority.issue("first");
-});
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).toReversed()) await cleanup();
 });
 
 async function start(tlsMode: ClientTlsOptions["tlsMode"], maxClients = 100, clientCa = "") {
@@ -37,7 +33,7 @@ async function start(tlsMode: ClientTlsOptions["tlsMode"], maxClients = 100, cli
   const clock = new VirtualClock(Date.now());
   const tls = { tlsMode, tlsDir: directory.path, tlsClientCaFile: clientCa && join(directory.path, "ca.crt") };
   const harness = await new Harness({ clock, adminPassword: "secret", server: { tls, maxClients } }).start();
-  cleanups.push(async () => {
+  onTestFinished(async () => {
     const stopped = harness.stop();
     clock.advance(GATE_MS);
     await stopped;
@@ -46,7 +42,7 @@ async function start(tlsMode: ClientTlsOptions["tlsMode"], maxClients = 100, cli
   const server = harness.nodes[0]?.server as ClientServer;
   const secure = async (options: ConnectionOptions = {}) => {
     const client = await RespClient.connect(harness.port, { tls: { ca: authority.ca, ...options } });
-    cleanups.push(() => client.close());
+    onTestFinished(() => client.close());
     return Object.assign(client, { shown: (client.socket as TLSSocket).getPeerX509Certificate()?.subject });
   };
   const accepted = (count: number) => waitFor(() => server.statistics.connectionCount === count);

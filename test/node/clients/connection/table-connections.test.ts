@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { Redis } from "ioredis";
-import { afterEach, describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import type { ClientServer } from "../../../../node/clients/client-server.ts";
 import { LOGIN_MS, REFUSED_MS } from "../../../../node/clients/connection/table-connections.ts";
 import { GATE_MS } from "../../../../node/clients/connection/tls-gate.ts";
@@ -25,15 +25,10 @@ const TABLES = [
   { name: "b", slots: 1, password: "b" },
 ];
 
-const cleanups: (() => unknown)[] = [];
-afterEach(async () => {
-  for (const cleanup of cleanups.splice(0).toReversed()) await cleanup();
-});
-
 async function start(options: HarnessOptions = {}) {
   const clock = new VirtualClock(Date.now());
   const harness = await new Harness({ tables: TABLES, adminPassword: "admin", clock, ...options }).start();
-  cleanups.push(async () => {
+  onTestFinished(async () => {
     const stopped = harness.stop();
     clock.advance(GATE_MS);
     await stopped;
@@ -104,7 +99,7 @@ describe("quota.maxConnections", () => {
     await logIn("a");
     const login = { username: "a", password: "a", protocol };
     const redis = new Redis({ host: "127.0.0.1", port: harness.port, ...login, maxRetriesPerRequest: 0 });
-    cleanups.push(() => redis.disconnect());
+    onTestFinished(() => redis.disconnect());
     redis.on("error", () => {});
     await expect(redis.get("k")).rejects.toThrow("quota.maxConnections allows 1");
   });
@@ -214,13 +209,13 @@ describe("on a node that has reached maxclients", () => {
     async (tlsMode) => {
       const authority = await TestCa.create("authority");
       const directory = new CertificateDirectory({ ca: "", ...(await authority.issue("node")) });
-      cleanups.push(() => directory.remove());
+      onTestFinished(() => directory.remove());
       const tls = { tlsMode, tlsDir: directory.path };
       const { harness, server, clock } = await startFull({ tables: TABLES.slice(2, 3), server: { tls } });
       const logIn = async (reply: string) => {
         if (tlsMode === "disabled") return (await harness.client()).send(command("AUTH", "a", "a")).expect(reply);
         const client = await RespClient.connect(harness.port, { tls: { ca: authority.ca } });
-        cleanups.push(() => client.close());
+        onTestFinished(() => client.close());
         return client.send(command("AUTH", "a", "a")).expect(reply);
       };
       const silent: RespClient[] = [];

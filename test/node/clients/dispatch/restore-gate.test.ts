@@ -7,7 +7,7 @@ import type { RelayRestoreStep } from "../../../../node/clients/dispatch/restore
 import { dataCommands } from "../../../../node/commands/registry.ts";
 import type { RestoreStep } from "../../../../node/meta/api/backup-api.ts";
 import { RespClient } from "../../../support/clients/resp-client.ts";
-import { Harness } from "../../../support/nodes/server-harness.ts";
+import { type Harness, startHarness } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const LOADING = `-${RESTORING}\r\n`;
@@ -23,13 +23,12 @@ beforeEach(async () => {
     { name: "default", slots: 4 },
     { name: "other", slots: 1 },
   ];
-  harness = await new Harness({ nodeCount: 2, tables }).start();
+  harness = await startHarness({ nodeCount: 2, tables });
   steps = [];
   clients = [];
 });
-afterEach(async () => {
+afterEach(() => {
   for (const client of clients) client.close();
-  await harness.stop();
 });
 
 function mark(name: string, isRestoring: boolean): void {

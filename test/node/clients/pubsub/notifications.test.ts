@@ -1,5 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { showEventClasses } from "../../../../node/meta/event-classes.ts";
@@ -8,6 +7,7 @@ import { command, RespClient } from "../../../support/clients/resp-client.ts";
 import { LiveNode, type LiveNodeOptions } from "../../../support/nodes/live-node.ts";
 import { openHarness, openNode } from "../../../support/nodes/open-nodes.ts";
 import type { Harness } from "../../../support/nodes/server-harness.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const NAME = "notify-keyspace-events";
@@ -58,8 +58,7 @@ describe("notify-keyspace-events", () => {
   });
 
   it("survives a restart, and is reset if its file is damaged", async () => {
-    const dataDirectory = mkdtempSync(join(tmpdir(), "pika-events-"));
-    onTestFinished(() => rmSync(dataDirectory, { recursive: true }));
+    const dataDirectory = makeFolder();
     const run = async (work: (client: RespClient) => Promise<void>) => {
       const node = await LiveNode.start({ server: { dataDirectory } });
       await work(connectTo(node)).finally(() => node.stop());

@@ -1,17 +1,16 @@
-import { afterEach, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import type { RespClient } from "../../../support/clients/resp-client.ts";
 import { command } from "../../../support/clients/resp-client.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
-import { Harness, type HarnessOptions } from "../../../support/nodes/server-harness.ts";
+import { type Harness, type HarnessOptions, startHarness } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 let harness: Harness;
-afterEach(() => harness.stop());
 
 async function start(options: HarnessOptions = {}): Promise<void> {
-  harness = await new Harness({ nodeCount: 3, ...options }).start();
+  harness = await startHarness({ nodeCount: 3, ...options });
 }
 
 const nodeAt = (index: number) => harness.nodes[index] as Harness["nodes"][number];

@@ -6,12 +6,13 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { replicaId, tableId } from "../../../../node/meta/ids.ts";
-import { makeFolder, startRedis } from "../../../support/backup/import-bench.ts";
+import { startRedis } from "../../../support/backup/import-bench.ts";
 import type { Decoded } from "../../../support/clients/reply-decoder.ts";
 import { RespClient } from "../../../support/clients/resp-client.ts";
 import { freePort } from "../../../support/free-port.ts";
 import { startThreeNodes } from "../../../support/nodes/server-harness.ts";
 import { hasRedis } from "../../../support/redis/side-by-side.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 type Fields = Map<string, string>;
@@ -29,7 +30,6 @@ async function start(standalone = ["orders", "open"]) {
     { name: "open", slots: 4 },
   ];
   const cluster = await startThreeNodes({ tables });
-  onTestFinished(() => cluster.stop());
   const { topology } = cluster;
   /** Assigns all slots of a table to `nodes`, of which the first is the leader. */
   const place = (table: typeof ORDERS, ...nodes: readonly number[]) => {

@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, describe, expect, it } from "vitest";
+import { beforeEach, describe, expect, it } from "vitest";
 import { MAX_VISIT_BYTES, TOO_MANY_VISITS } from "../../../../node/clients/state/visits.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
@@ -15,7 +15,6 @@ let cluster: Harness;
 beforeEach(async () => {
   cluster = await startThreeNodes();
 });
-afterEach(() => cluster.stop());
 
 /** Changes the table `open`, or deletes it if `change` is undefined. Returns a function that restores the table. */
 function changeOpen(change: { passwordHashes: string[] } | undefined): () => void {

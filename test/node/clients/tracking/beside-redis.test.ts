@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
 import { RespClient } from "../../../support/clients/resp-client.ts";
 import type { Harness } from "../../../support/nodes/server-harness.ts";
 import { startThreeNodes } from "../../../support/nodes/server-harness.ts";
@@ -25,9 +25,12 @@ describe.skipIf(!hasRedis)("CLIENT TRACKING, compared with redis-server", () => 
   let redis: RedisServer;
   let cluster: Harness;
   beforeAll(async () => {
-    [redis, cluster] = await Promise.all([RedisServer.start(), startThreeNodes()]);
+    redis = await RedisServer.start();
   });
-  afterAll(() => Promise.all([redis.stop(), cluster.stop()]));
+  beforeEach(async () => {
+    cluster = await startThreeNodes();
+  });
+  afterAll(() => redis.stop());
 
   /** Runs the lines, and returns each one's reply and push messages. Lines that begin with `!` use a second connection. */
   async function transcribe(at: number | string, lines: readonly string[]): Promise<unknown[]> {

@@ -3,7 +3,7 @@
  * After the faults have ended, every value that is still cached must equal the value in the cluster.
  */
 
-import { afterEach, expect, it } from "vitest";
+import { expect, it } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { Prng } from "../../../../node/base/prng.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
@@ -20,7 +20,6 @@ const ROUNDS = 40;
 const STEPS = 25;
 
 let cluster: Harness;
-afterEach(() => cluster.stop());
 
 class Cacher {
   readonly cache = new Map<string, Decoded>();

@@ -1,4 +1,4 @@
-import { afterEach, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { MAX_PREFIX_BYTES } from "../../../../node/clients/tracking/trackers.ts";
 import { DEFAULT_MAX_KEYS } from "../../../../node/clients/tracking/tracking.ts";
 import type { RespClient } from "../../../support/clients/resp-client.ts";
@@ -12,7 +12,6 @@ const invalidate = (...keys: string[]) => ["invalidate", keys];
 
 let cluster: Harness;
 let writer: RespClient;
-afterEach(() => cluster.stop());
 
 /** Starts the cluster, and returns a client of node 0 that tracks with these options. `writer` uses node 0 too. */
 async function start(options = "", harness: HarnessOptions = {}): Promise<RespClient> {

@@ -4,20 +4,13 @@ import { hashCommands } from "../../../../node/commands/hash/hashes.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
 import type { Decoded } from "../../../support/clients/reply-decoder.ts";
 import { checkCollections } from "../../../support/commands/collection-invariants.ts";
+import { replyCheckerOf } from "../../../support/commands/expect-replies.ts";
 import { CommandRunner } from "../../../support/commands/run-command.ts";
 import { budget } from "../../../support/random-budget.ts";
 
 const WRONG_TYPE = "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
 
-/** Runs each command, and checks its exact reply. */
-function expectReplies(protocol: 2 | 3, lines: readonly [command: string, reply: string][]): void {
-  const runner = new CommandRunner([...hashCommands, ...stringCommands]);
-  runner.protocol = protocol;
-  for (const [line, reply] of lines) {
-    const [name = "", ...args] = line.split(" ");
-    expect(`${line} → ${runner.callRaw(name, ...args)}`).toBe(`${line} → ${reply}`);
-  }
-}
+const expectReplies = replyCheckerOf([...hashCommands, ...stringCommands]);
 
 it("basic hash commands reply as Redis 7.0 does in RESP2", () => {
   expectReplies(2, [

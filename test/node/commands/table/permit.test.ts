@@ -146,7 +146,7 @@ describe.each([
         expect([...verdicts]).toEqual(expect.arrayContaining(["OK", "command", "key", "channel"]));
       } finally {
         ours.close();
-        await Promise.all([cluster.stop(), redis.stop()]);
+        await redis.stop();
       }
     },
   );

@@ -1,20 +1,12 @@
-import { expect, it } from "vitest";
+import { it } from "vitest";
 import { setCommands } from "../../../../node/commands/set/sets.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
 import { sortedSetCommands } from "../../../../node/commands/zset/sorted-sets.ts";
-import { CommandRunner } from "../../../support/commands/run-command.ts";
+import { replyCheckerOf } from "../../../support/commands/expect-replies.ts";
 
 const WRONG_TYPE = "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
 
-/** Runs each command, and checks its exact reply. */
-function expectReplies(protocol: 2 | 3, lines: readonly [command: string, reply: string][]): void {
-  const runner = new CommandRunner([...sortedSetCommands, ...setCommands, ...stringCommands]);
-  runner.protocol = protocol;
-  for (const [line, reply] of lines) {
-    const [name = "", ...args] = line.split(" ");
-    expect(`${line} → ${runner.callRaw(name, ...args)}`).toBe(`${line} → ${reply}`);
-  }
-}
+const expectReplies = replyCheckerOf([...sortedSetCommands, ...setCommands, ...stringCommands]);
 
 it("ZADD and ZINCRBY reply as Redis 7.0 does", () => {
   expectReplies(2, [

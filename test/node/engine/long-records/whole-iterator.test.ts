@@ -1,9 +1,6 @@
 /** Tests, on each store, the three ways to read the long records that `putRecord` has stored: whole, head only, and raw. */
 
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { bodyKey, generationRange, pageKey, recordKey, recordRange } from "../../../../node/engine/format/key-codec.ts";
@@ -16,6 +13,7 @@ import { budget } from "../../../support/random-budget.ts";
 import { createDiskStore } from "../../../support/storage/disk-stores.ts";
 import { MemoryStore } from "../../../support/storage/memory-store.ts";
 import { countLongRecords } from "../../../support/storage/stored-halves.ts";
+import { makeSuiteFolder } from "../../../support/temporary-folder.ts";
 
 const NAME = { buf: Buffer.from("a"), start: 0, end: 1 };
 
@@ -27,11 +25,11 @@ test("a long record's head and the key of its body are encoded as documented", (
 });
 
 describe.each(["memory", "RocksDB"] as const)("long records in the %s store", (engine) => {
-  const folder = mkdtempSync(join(tmpdir(), "long-records-"));
+  const folder = makeSuiteFolder();
   const store: Store = engine === "memory" ? new MemoryStore() : createDiskStore(folder);
   let generation = 0;
   beforeAll(() => store.open());
-  afterAll(() => store.close().finally(() => rmSync(folder, { recursive: true })));
+  afterAll(() => store.close());
 
   async function readAll(range: StoreRange, { count = 100, maxBytes = 1e9, onDamage = () => {} } = {}) {
     const snapshot = store.snapshot();

@@ -1,8 +1,6 @@
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
@@ -13,12 +11,12 @@ import { nativeOptions } from "../../../../node/engine/rocksdb/tuning.ts";
 import { PackedBatch } from "../../../../node/engine/store/packed-batch.ts";
 import { canMount, SmallDisk } from "../../../support/limits/small-disk.ts";
 import { SMALL_TUNING } from "../../../support/storage/disk-stores.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 
 const BATCH_KEYS = 2000;
 
 function newLocation(): string {
-  const root = mkdtempSync(join(tmpdir(), "pika-batches-"));
-  onTestFinished(() => rmSync(root, { recursive: true, force: true }));
+  const root = makeFolder();
   return join(root, "database");
 }
 

@@ -1,8 +1,7 @@
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { statSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { blobCompactionBytes } from "../../../../node/engine/rocksdb/blob-files.ts";
 import { RocksStore } from "../../../../node/engine/rocksdb/rocksdb-store.ts";
 import type { RocksTuning } from "../../../../node/engine/rocksdb/tuning.ts";
@@ -10,10 +9,10 @@ import { ALL_KEYS } from "../../../../node/storage/conversion.ts";
 import { describeStore } from "../../../contract/store.contract.ts";
 import { canMount, SmallDisk } from "../../../support/limits/small-disk.ts";
 import { filesIn, flipBit, putAll, SMALL_TUNING } from "../../../support/storage/disk-stores.ts";
+import { makeSuiteFolder } from "../../../support/temporary-folder.ts";
 
-const root = mkdtempSync(join(tmpdir(), "pika-rocks-"));
+const root = makeSuiteFolder();
 let count = 0;
-afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 const newLocation = () => join(root, String(count++));
 const keyOf = (i: number) => Buffer.from(`key ${String(i).padStart(6, "0")}`);

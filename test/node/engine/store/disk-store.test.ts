@@ -1,19 +1,18 @@
 /** Tests RocksDB with flipped bits in their files, and with the leftovers of crashes, which must not count as damage. */
 
-import { cpSync, mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpSync, readFileSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, inject, test } from "vitest";
+import { expect, inject, test } from "vitest";
 import { findDamagedLog } from "../../../../node/base/level-files/record-log.ts";
 import { Prng } from "../../../../node/base/prng.ts";
 import { isStoreDamage } from "../../../../node/engine/store/store.ts";
 import { ALL_KEYS } from "../../../../node/storage/conversion.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { checkStore, createDiskStore, filesIn, flipBit, putAll } from "../../../support/storage/disk-stores.ts";
+import { makeSuiteFolder } from "../../../support/temporary-folder.ts";
 
-const root = mkdtempSync(join(tmpdir(), "pika-damage-"));
+const root = makeSuiteFolder();
 let count = 0;
-afterAll(() => rmSync(root, { recursive: true, force: true }));
 
 const random = new Prng(inject("seed"));
 /** The test entries. Some values are large enough for blob files, and some are all zeros, like an incomplete write. */

@@ -1,7 +1,4 @@
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { RocksStore } from "../../../../node/engine/rocksdb/rocksdb-store.ts";
@@ -9,16 +6,11 @@ import { parseStatistics } from "../../../../node/engine/rocksdb/statistics-text
 import { NO_STATISTICS } from "../../../../node/engine/store/statistics.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { SMALL_TUNING } from "../../../support/storage/disk-stores.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
-function newDirectory(): string {
-  const path = mkdtempSync(join(tmpdir(), "pika-statistics-"));
-  onTestFinished(() => rmSync(path, { recursive: true, force: true }));
-  return path;
-}
-
 test("RocksDB counts compactions and write stalls, and keeps the counts when it is reopened", async () => {
-  const location = newDirectory();
+  const location = makeFolder();
   const tuning = { ...SMALL_TUNING, memtableBytes: 64 * 1024 };
   const store = new RocksStore({ location, tuning });
   await store.open();

@@ -9,7 +9,7 @@ import { generationRange } from "../../../../node/engine/format/key-codec.ts";
 import type { BlobFile } from "../../../../node/engine/rocksdb/blob-files.ts";
 import type { StoreRange } from "../../../../node/engine/store/store.ts";
 import { CHECK_EVERY_MS, DiskReclaimer } from "../../../../node/storage/space/disk-reclaimer.ts";
-import { makeFolder } from "../../../support/backup/import-bench.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 import { ManualClock } from "./manual-clock.ts";
 
 const MIB = 1024 * 1024;

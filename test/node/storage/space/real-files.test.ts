@@ -9,9 +9,9 @@ import { sumBlobs } from "../../../../node/engine/rocksdb/blob-files.ts";
 import { RocksStore } from "../../../../node/engine/rocksdb/rocksdb-store.ts";
 import { ALL_KEYS } from "../../../../node/storage/conversion.ts";
 import { BlobCollector } from "../../../../node/storage/space/blob-collector.ts";
-import { makeFolder } from "../../../support/backup/import-bench.ts";
 import { startDiskNode } from "../../../support/nodes/disk-node.ts";
 import { filesIn, putAll, SMALL_TUNING } from "../../../support/storage/disk-stores.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const MIB = 1024 * 1024;

@@ -1,19 +1,16 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { messageOf } from "../../../../node/base/errors.ts";
 import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
 import { createProgram, type ProgramDeps } from "../../../../operator/cli/program.ts";
 import { clusterText, secretText } from "../../../support/backup/backup-manifests.ts";
 import { listVerbs } from "../../../support/reference/cli-page.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 
 const TARGET = "redis://t:sesame@127.0.0.1:9221";
 let dataDir: string;
 beforeEach(() => {
-  dataDir = mkdtempSync(join(tmpdir(), "backup-verbs-"));
+  dataDir = makeFolder();
 });
-afterEach(() => rmSync(dataDir, { recursive: true }));
 
 function keep(cluster: string, text: string): void {
   const state = new StateDirectory(dataDir, cluster);

@@ -1,13 +1,10 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { HeldBackups } from "../../../../operator/cli/backup/held-backups.ts";
 import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 
 test("a local PikaBackup keeps its id and time across restarts, but gets a new id if it is removed and added again", () => {
-  const directory = mkdtempSync(join(tmpdir(), "held-backups-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = makeFolder();
   const state = new StateDirectory(directory, "demo");
   state.prepare();
   const start = () => new HeldBackups(state);

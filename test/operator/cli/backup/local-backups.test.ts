@@ -1,7 +1,5 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { readFileSync, writeFileSync } from "node:fs";
+import { expect, test } from "vitest";
 import { issueCa, issueCertificate } from "../../../../node/base/tls/certificate-issuer.ts";
 import type { NamedBackup, RestoreStatus } from "../../../../node/meta/api/backup-api.ts";
 import type { StatusReply } from "../../../../node/meta/api/manager-api.ts";
@@ -17,14 +15,14 @@ import {
   tableText,
 } from "../../../support/backup/backup-manifests.ts";
 import { settle, VirtualClock } from "../../../support/clocks/virtual-clock.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 
 const FILES = clusterText("backup: {url: file:///archive}");
 const CLONE = tableText("clone", "restore: {table: orders, backup: first}");
 const PEM = "-----BEGIN CERTIFICATE-----";
 
 function setUp() {
-  const directory = mkdtempSync(join(tmpdir(), "local-backups-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = makeFolder();
   const state = new StateDirectory(directory, "demo");
   state.prepare();
   const clock = new VirtualClock();

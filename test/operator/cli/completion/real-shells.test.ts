@@ -1,11 +1,11 @@
 /** The completion scripts in real bash, zsh and fish, loaded with the commands from `pika completion --help`. */
 
-import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { canRun } from "../../../support/not-run.ts";
 import { PIKA } from "../../../support/processes/program.ts";
+import { makeSuiteFolder } from "../../../support/temporary-folder.ts";
 import { findLack, type Shell, startShell } from "./shells.ts";
 
 const FILES = ["shop.yaml", "my tables.yaml", "volumes/first.yaml"];
@@ -36,7 +36,7 @@ const CASES = [
   ["kubectl-pika logs --role=m", "--role=manager"],
 ] as const;
 
-let home = "";
+const home = makeSuiteFolder();
 
 /**
  * Puts a wrapper of the real program on the PATH. The wrapper saves the program's output for each list of arguments.
@@ -53,13 +53,10 @@ cat "$saved"`;
 }
 
 beforeAll(() => {
-  home = mkdtempSync(join(tmpdir(), "pika-completion-"));
   for (const directory of ["bin", "real", ...FILES.map(dirname)]) mkdirSync(join(home, directory), { recursive: true });
   for (const file of FILES) writeFileSync(join(home, file), "");
   for (const name of ["pika", "kubectl-pika"]) installProgram(name);
 });
-
-afterAll(() => rmSync(home, { recursive: true, force: true }));
 
 for (const [name, setup] of LOAD_COMMANDS) {
   describe.runIf(canRun(`tests of completion in ${name}`, findLack(name)))(name, () => {

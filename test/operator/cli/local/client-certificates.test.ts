@@ -1,7 +1,5 @@
-import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { readFileSync, statSync } from "node:fs";
+import { expect, test } from "vitest";
 import { readManifest } from "../../../../operator/api/v1alpha1/manifest.ts";
 import {
   planClientCertificates,
@@ -10,9 +8,9 @@ import {
 } from "../../../../operator/cli/local/client-certificates.ts";
 import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
 import { TestCa } from "../../../support/network/certificates.ts";
+import { makeSuiteFolder } from "../../../support/temporary-folder.ts";
 
-const dataDir = mkdtempSync(join(tmpdir(), "local-client-certificates-"));
-afterAll(() => rmSync(dataDir, { recursive: true }));
+const dataDir = makeSuiteFolder();
 
 function plan(stringData: Readonly<Record<string, string>>) {
   const tls = { mode: "Required", clientCertificates: { caSecretRef: { name: "s", key: "ca.crt" } } };

@@ -1,16 +1,15 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { listLocalFindings } from "../../../../operator/cli/local/findings.ts";
 import { type ClusterRecord, StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
 import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 
 let folder: string;
 beforeEach(() => {
-  folder = mkdtempSync(join(tmpdir(), "pika-notes-"));
+  folder = makeFolder();
 });
-afterEach(() => rmSync(folder, { recursive: true }));
 
 const node = { name: "demo-nodes-0", clientPort: 1, httpPort: 2 };
 const record: ClusterRecord = {

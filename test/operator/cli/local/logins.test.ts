@@ -1,13 +1,13 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { sha256 } from "../../../../node/base/auth/mac.ts";
 import { nodeOptions } from "../../../../node/options/node-options.ts";
 import { readManifest } from "../../../../operator/api/v1alpha1/manifest.ts";
 import { writeBindings } from "../../../../operator/cli/local/secrets.ts";
 import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
 import { describeReady, planManifest } from "../../../../operator/cli/local/up.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 
 const EXAMPLE = readFileSync(join(import.meta.dirname, "../../../../examples/application.yaml"), "utf8");
 
@@ -42,8 +42,7 @@ test.each([
 );
 
 test("a declared user gets a connection Secret and a printed login command", () => {
-  const dataDir = mkdtempSync(join(tmpdir(), "local-logins-"));
-  onTestFinished(() => rmSync(dataDir, { recursive: true }));
+  const dataDir = makeFolder();
   const state = new StateDirectory(dataDir, "shop");
   writeBindings(plan(EXAMPLE), state, 6);
   expect(readFileSync(join(state.bindingsDirectory, "app-reader-connection/uri"), "utf8")).toBe(

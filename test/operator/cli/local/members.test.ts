@@ -1,18 +1,17 @@
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { encodeTopology } from "../../../../node/meta/topology/codec.ts";
 import type { Topology } from "../../../../node/meta/topology/topology.ts";
 import { countLocalMembers } from "../../../../operator/cli/local/members.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 import { CLUSTER, topologyNode } from "../../../support/topology-arbitrary.ts";
 
 let path: string;
 beforeEach(() => {
-  path = mkdtempSync(join(tmpdir(), "pika-members-"));
+  path = makeFolder();
 });
-afterEach(() => rmSync(path, { recursive: true }));
 
 /** Writes the topology file of node `index`, with the given epoch and node names. A name that contains "gone" is retired. */
 function keep(index: number, epoch: number, names: readonly string[]): void {

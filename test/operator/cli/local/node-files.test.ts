@@ -1,15 +1,12 @@
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { listNodeFiles, readNodeTopology } from "../../../../operator/cli/local/node-files.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 
 test.each(["with", "without"])("a node's files are read %s a shell, and a failed read is an error", (shell) => {
-  const directory = mkdtempSync(join(tmpdir(), "pika-node-files-"));
-  onTestFinished(() => {
-    vi.unstubAllEnvs();
-    rmSync(directory, { recursive: true });
-  });
+  const directory = makeFolder();
+  onTestFinished(() => void vi.unstubAllEnvs());
   if (shell === "without") vi.stubEnv("PATH", directory);
   const patterns = ["lost-writes/*.log", "retired-*"];
   const missing = join(directory, "missing");

@@ -1,29 +1,23 @@
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { afterAll, expect, test } from "vitest";
+import { expect, test } from "vitest";
 import { nodeOptions } from "../../../../node/options/node-options.ts";
 import { readManifest } from "../../../../operator/api/v1alpha1/manifest.ts";
 import { writeBindings, writeCertificate } from "../../../../operator/cli/local/secrets.ts";
 import { StateDirectory } from "../../../../operator/cli/local/state-directory.ts";
 import { describeReady, planManifest } from "../../../../operator/cli/local/up.ts";
+import { pikaResource } from "../../../kube/ground/manifests.ts";
 import { TestCa } from "../../../support/network/certificates.ts";
+import { makeSuiteFolder } from "../../../support/temporary-folder.ts";
 
-const dataDir = mkdtempSync(join(tmpdir(), "local-secrets-"));
-afterAll(() => rmSync(dataDir, { recursive: true }));
+const dataDir = makeSuiteFolder();
 
-const ours = (kind: string, name: string, spec: object) => ({
-  apiVersion: "pika.io/v1alpha1",
-  kind,
-  metadata: { name },
-  spec,
-});
 const table = (name: string, connectionSecret: string) =>
-  ours("PikaTable", name, { clusterRef: { name: "demo" }, connectionSecret });
+  pikaResource("PikaTable", name, { clusterRef: { name: "demo" }, connectionSecret });
 const secret = (stringData: object) => ({ apiVersion: "v1", kind: "Secret", metadata: { name: "cert" }, stringData });
 
 function plan(tls: object, ...others: readonly object[]) {
-  const text = [ours("PikaCluster", "demo", { nodes: {}, tls }), ...others]
+  const text = [pikaResource("PikaCluster", "demo", { nodes: {}, tls }), ...others]
     .map((each) => JSON.stringify(each))
     .join("\n---\n");
   return planManifest(readManifest([{ name: "m.yaml", text }]), { portBase: 9200, hasEtcd: true, nodeOptions });

@@ -1,7 +1,6 @@
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
 import type { TableDeclaration } from "../../../../node/meta/api/manager-api.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
@@ -15,6 +14,7 @@ import { Output } from "../../../../operator/cli/output.ts";
 import { tableSpec } from "../../../support/managers/cluster-states.ts";
 import { moveSummary } from "../../../support/operator/cluster-observations.ts";
 import { findPortBase } from "../../../support/processes/local-cluster.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 import { PREPARED } from "../../manager/restarts/prepared.ts";
 
@@ -26,9 +26,8 @@ spec: {nodes: {replicas: 1}}
 
 let dataDir: string;
 beforeEach(() => {
-  dataDir = mkdtempSync(join(tmpdir(), "up-"));
+  dataDir = makeFolder();
 });
-afterEach(() => rmSync(dataDir, { recursive: true, force: true }));
 
 const SIZE = { id: tableId(1), bytes: 0, slots: { total: 4, withLeader: 4, underReplicated: 0, lost: 0 } };
 

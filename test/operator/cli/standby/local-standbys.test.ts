@@ -1,7 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { replicatorOptions } from "../../../../backup/standby/replicator-options.ts";
 import { present } from "../../../../node/base/assert.ts";
 import { flagName } from "../../../../node/base/options.ts";
@@ -16,6 +13,7 @@ import { declareLocalStandby } from "../../../../operator/cli/standby/standby-de
 import { clusterText, planOf, secretText, tableText } from "../../../support/backup/backup-manifests.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 import { tableSpec } from "../../../support/managers/cluster-states.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 
 const SOURCE = { url: "s3://east", table: "orders", delaySeconds: 0 };
 
@@ -32,8 +30,7 @@ function knownAs(standby: StandbyStatus, promote?: Promotion) {
 }
 
 function setUp() {
-  const directory = mkdtempSync(join(tmpdir(), "local-standbys-"));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const directory = makeFolder();
   const clock = new VirtualClock();
   const launched: ProcessSpec[] = [];
   const supervisor = new Supervisor({

@@ -3,7 +3,6 @@
 import { describe, expect, test } from "vitest";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { StandbyStatus } from "../../../../node/meta/api/standby-api.ts";
-import { tableSpec } from "../../../../operator/api/v1alpha1/pika-table.ts";
 import { ensureReplicator } from "../../../../operator/controllers/standby/replicator-reconciler.ts";
 import { eventsOfTable } from "../../../../operator/controllers/status/core/status-events.ts";
 import { planTable } from "../../../../operator/controllers/table/core/plan-table.ts";
@@ -11,8 +10,9 @@ import type { TableObservation, TableStatus } from "../../../../operator/control
 import type { TableChildDeps } from "../../../../operator/controllers/table/table-children.ts";
 import type { KubeObject } from "../../../../operator/kube/core/api-object.ts";
 import { ObjectStore } from "../../../../operator/kube/object-store.ts";
-import { CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../support/operator/cluster-observations.ts";
+import { CLUSTER_ID, hashPassword, NOW_MS, observe } from "../../../support/operator/cluster-observations.ts";
 import { tableStatusOf } from "../../../support/operator/reconciles.ts";
+import { seeTable, type TableScene } from "../../../support/operator/table-observations.ts";
 
 const url = "s3://backups/east";
 const FOLLOW = { replicaOf: { url } };
@@ -21,30 +21,17 @@ const FOLLOWING = { state: "Following", reachedMs: NOW_MS - 3000, lagSeconds: 3,
 const PROMOTED = { state: "Promoted", reachedMs: NOW_MS - 3000, promotedMs: NOW_MS } as const;
 const WAS_PROMOTED = { standby: { phase: "Promoted", promotedTime: "2026-01-01T00:00:00Z" } } as const;
 
-interface Scene {
-  readonly known?: TableReply;
-  readonly status?: TableStatus;
+interface Scene extends TableScene {
   readonly version?: string;
   readonly cluster?: object;
   readonly nowMs?: number;
 }
 
 function see(spec: object, scene: Scene = {}): TableObservation {
-  const { known, status = {}, version = "0.8.0", cluster, nowMs = NOW_MS } = scene;
-  const metadata = { namespace: "team", name: "orders", uid: "uid", generation: 2 };
-  const live = { metadata, spec: { clusterRef: { name: "demo" }, ...spec }, status };
-  const ofCluster = { clusterID: CLUSTER_ID, epoch: 7, version };
-  const tables = known ? [known] : [];
-  return {
-    live,
-    spec: tableSpec.parse(live.spec),
-    cluster: { ...observe({ nodes: {}, image: "pika:1", ...cluster }).live, status: ofCluster },
-    siblings: [live],
-    password: undefined,
-    manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables, nodes: [] },
-    clusterDomain: "cluster.local",
-    nowMs,
-  };
+  const { version = "0.8.0", cluster, nowMs = NOW_MS } = scene;
+  const { live } = observe({ nodes: {}, image: "pika:1", ...cluster });
+  const status = { clusterID: CLUSTER_ID, epoch: 7, version };
+  return { ...seeTable(spec, scene), cluster: { ...live, status }, nowMs };
 }
 
 const plan = (spec: object, scene?: Scene) => planTable(see(spec, scene), hashPassword);

@@ -2,10 +2,9 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import {
   importBetween,
-  makeFolder,
   type Rewrite,
   readAll,
   startProgram,
@@ -15,12 +14,13 @@ import {
   type TestEnd,
 } from "../../../support/backup/import-bench.ts";
 import { exportFile, importFile, saveFrom, startFrom } from "../../../support/backup/rdb-files.ts";
-import { RestoreBench } from "../../../support/backup/restore-bench.ts";
+import { startBench } from "../../../support/backup/restore-bench.ts";
 import { readTable } from "../../../support/clients/common-calls.ts";
 import { condaProgramPath, hasMicromamba, installCondaProgram, MICROMAMBA_ADVICE } from "../../../support/conda.ts";
 import { canRun } from "../../../support/not-run.ts";
 import { hasNewerServers, NEWER_SERVERS, startNewer } from "../../../support/redis/field-servers.ts";
 import { asPika } from "../../../support/redis/pika-stand-in.ts";
+import { makeFolder } from "../../../support/temporary-folder.ts";
 
 const KVROCKS = { name: "kvrocks", version: "2.14.0" };
 const kvrocksProgram = condaProgramPath(KVROCKS, "kvrocks");
@@ -85,8 +85,7 @@ test("streams are imported from a server and from an RDB file, including deleted
 });
 
 test("a restore rebuilds a stream with ordinary commands if the stream is too large for one RESTORE command", async () => {
-  const bench = await RestoreBench.start();
-  onTestFinished(() => bench.stop());
+  const bench = await startBench();
   // Consumers with long names make a stream too large for one RESTORE, also if it has no entries.
   const padding = ["trimmed", "deleted", "drained", "counted"].flatMap((key) => [
     ["XGROUP", "CREATE", key, "wide", "$"],

@@ -1,9 +1,9 @@
-import { afterEach, describe, expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { sessionCommands } from "../../../../../node/clients/commands/session-commands.ts";
 import { dataCommands } from "../../../../../node/commands/registry.ts";
 import { decodeReplies } from "../../../../support/clients/reply-decoder.ts";
 import type { RespClient } from "../../../../support/clients/resp-client.ts";
-import { Harness } from "../../../../support/nodes/server-harness.ts";
+import { startHarness } from "../../../../support/nodes/server-harness.ts";
 import { hasRedis, startBesideRedis } from "../../../../support/redis/side-by-side.ts";
 
 describe.runIf(hasRedis)("replies match redis-server 7.0", () => {
@@ -94,11 +94,6 @@ describe("tables as ACL users", () => {
     { name: "orders", slots: 1, password: "secret" },
     { name: "sessions", slots: 1 },
   ];
-  let harness: Harness | undefined;
-  afterEach(async () => {
-    await harness?.stop();
-    harness = undefined;
-  });
 
   /** Sends the commands, and returns the decoded reply to the last one. */
   async function ask(client: RespClient, ...commands: readonly string[]): Promise<unknown> {
@@ -106,7 +101,7 @@ describe("tables as ACL users", () => {
   }
 
   it("the administrator sees all users, and a table's client sees only its own", async () => {
-    harness = await new Harness({ tables, adminPassword: "root" }).start();
+    const harness = await startHarness({ tables, adminPassword: "root" });
     const [plain, orders, admin] = [await harness.client(), await harness.client(), await harness.client()];
     expect(await ask(plain, "ACL USERS")).toEqual(["default"]);
     expect(await ask(plain, "ACL GETUSER orders")).toBeNull();
@@ -127,7 +122,7 @@ describe("tables as ACL users", () => {
   });
 
   it("ACL LOG shows all failed logins to the administrator, and only a table's own to that table's clients", async () => {
-    harness = await new Harness({ tables, adminPassword: "root" }).start();
+    const harness = await startHarness({ tables, adminPassword: "root" });
     const [stranger, plain, orders, admin] = [
       await harness.client(),
       await harness.client(),
@@ -146,7 +141,7 @@ describe("tables as ACL users", () => {
   });
 
   it("ACL GENPASS returns a new random password with enough hex digits for the requested bits", async () => {
-    harness = await new Harness({ tables }).start();
+    const harness = await startHarness({ tables });
     const client = await harness.client();
     expect(await ask(client, "ACL GENPASS 5")).toMatch(/^[0-9a-f]{2}$/);
     expect(await ask(client, "ACL GENPASS 4096")).toMatch(/^[0-9a-f]{1024}$/);

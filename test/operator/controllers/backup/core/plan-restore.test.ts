@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import type { RestoreProgress, RestoreStatus } from "../../../../../node/meta/api/backup-api.ts";
 import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
-import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
 import { type Job, judgeRestore } from "../../../../../operator/controllers/backup/core/judge-restore.ts";
 import {
   findRestoreFault,
@@ -19,7 +18,8 @@ import type {
   TableStatus,
 } from "../../../../../operator/controllers/table/core/table-observation.ts";
 import { INPUT_HASH } from "../../../../../operator/resources/child-names.ts";
-import { CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../../support/operator/cluster-observations.ts";
+import { hashPassword, NOW_MS, observe } from "../../../../support/operator/cluster-observations.ts";
+import { seeTable } from "../../../../support/operator/table-observations.ts";
 
 const TIME = "2026-01-01T00:00:00Z";
 const COMPLETED: TableStatus = { restore: { phase: "Completed", completionTime: "2026-01-02T03:00:00Z" } };
@@ -55,20 +55,10 @@ function seen({
   };
   const { live: cluster } = observe({ nodes: {} });
   return {
+    ...seeTable({ restore }, { known }),
     live,
-    spec: tableSpec.parse(live.spec),
-    cluster: { ...cluster, status: { ...cluster.status, featureLevel: String(level) } },
     siblings: [live],
-    password: undefined,
-    manager: {
-      kind: "Leads",
-      status: leads(3).status,
-      clusterId: CLUSTER_ID,
-      tables: known ? [known] : [],
-      nodes: [],
-    },
-    clusterDomain: "cluster.local",
-    nowMs: NOW_MS,
+    cluster: { ...cluster, status: { ...cluster.status, featureLevel: String(level) } },
   };
 }
 

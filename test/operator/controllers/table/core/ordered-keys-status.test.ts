@@ -2,7 +2,6 @@
 
 import { expect, test } from "vitest";
 import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
-import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
 import { reportOrphans } from "../../../../../operator/controllers/status/core/orphaned-tables.ts";
 import { eventsOfTable } from "../../../../../operator/controllers/status/core/status-events.ts";
 import { planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
@@ -10,38 +9,13 @@ import type {
   TableObservation,
   TableStatus,
 } from "../../../../../operator/controllers/table/core/table-observation.ts";
-import { CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../../support/operator/cluster-observations.ts";
+import { hashPassword, observe } from "../../../../support/operator/cluster-observations.ts";
 import { tableStatusOf } from "../../../../support/operator/reconciles.ts";
+import { seeTable } from "../../../../support/operator/table-observations.ts";
 
 const ORDERED = { orderedKeys: true };
 const APPROXIMATE = { keyCount: "Approximate" };
 const RANGES = { distribution: "Range", splitKeys: ["g", "n"] };
-
-interface Scene {
-  readonly known?: TableReply | undefined;
-  readonly status?: TableStatus;
-}
-
-function see(spec: object, { known, status = {} }: Scene = {}): TableObservation {
-  const metadata = { namespace: "team", name: "orders", uid: "uid", generation: 2 };
-  const live = { metadata, spec: { clusterRef: { name: "demo" }, ...spec }, status };
-  return {
-    live,
-    spec: tableSpec.parse(live.spec),
-    cluster: { ...observe({ nodes: {} }).live, status: { clusterID: CLUSTER_ID } },
-    siblings: [live],
-    password: undefined,
-    manager: {
-      kind: "Leads",
-      status: leads(3).status,
-      clusterId: CLUSTER_ID,
-      tables: known ? [known] : [],
-      nodes: [],
-    },
-    clusterDomain: "cluster.local",
-    nowMs: NOW_MS,
-  };
-}
 
 const plan = (observation: TableObservation) => planTable(observation, hashPassword);
 const statusOf = (observation: TableObservation) => tableStatusOf(observation, plan(observation));
@@ -49,7 +23,7 @@ const conditionOf = ({ conditions }: TableStatus, type: string) => conditions?.f
 
 /** Returns the managers' reply for the table once they have stored `spec`. */
 function store(spec: object, percent?: number): TableReply {
-  const { desired } = plan(see(spec));
+  const { desired } = plan(seeTable(spec));
   const total = desired?.spec.slots;
   const slots = { total, withLeader: total, underReplicated: 0, lost: 0 };
   const index = percent !== undefined && { orderedKeys: { isReady: percent === 100, percent } };
@@ -58,8 +32,8 @@ function store(spec: object, percent?: number): TableReply {
 }
 
 test("a Range table is sent to the managers once, with one slot per range", () => {
-  expect(plan(see(RANGES)).desired?.spec).toMatchObject({ slots: 3, orderedKeys: true, splitKeys: ["g", "n"] });
-  const settled = see({ ...RANGES, slots: 8 }, { known: store(RANGES, 100) });
+  expect(plan(seeTable(RANGES)).desired?.spec).toMatchObject({ slots: 3, orderedKeys: true, splitKeys: ["g", "n"] });
+  const settled = seeTable({ ...RANGES, slots: 8 }, { known: store(RANGES, 100) });
   expect(plan(settled)).toMatchObject({ desired: undefined, blocker: undefined });
   expect(statusOf(settled)).toMatchObject({ distribution: "Range", slots: { summary: "3/3" } });
 });
@@ -75,7 +49,7 @@ test.each([
   [APPROXIMATE, { keyCount: "Exact" }, /^spec.keyCount: .* has keyCount Approximate/],
   [RANGES, { ...RANGES, splitKeys: ["g", "m"] }, /^spec.splitKeys: .* at splitKeys\[1\].*spec.restore/],
 ])("an existing table with other ranges or another keyCount is not adopted: %#", (has, wants, message) => {
-  expect(plan(see(wants, { known: { ...store(has), owner: "former" } }))).toMatchObject({
+  expect(plan(seeTable(wants, { known: { ...store(has), owner: "former" } }))).toMatchObject({
     desired: undefined,
     blocker: { kind: "Fail", reason: "Immutable", message: expect.stringMatching(message) },
   });
@@ -91,10 +65,10 @@ test("the condition for an orphaned table lists the spec fields needed to adopt 
 });
 
 test("an ordered index build shows a percentage, a condition and two events, and the table stays Ready", () => {
-  let status = statusOf(see({}, { known: store({}) }));
+  let status = statusOf(seeTable({}, { known: store({}) }));
   const step = (percent: number | undefined) => {
     const [before, spec] = [status, percent === undefined ? {} : ORDERED];
-    status = statusOf(see(spec, { known: store(spec, percent), status }));
+    status = statusOf(seeTable(spec, { known: store(spec, percent), status }));
     expect([conditionOf(status, "Ready")?.status, status.orderedKeys?.percent]).toEqual(["True", percent]);
     const { status: holds = "-", reason = "-" } = conditionOf(status, "OrderedKeysReady") ?? {};
     return [holds, reason, ...eventsOfTable(before, status).map((event) => `event ${event.reason}`)].join(" ");
@@ -111,20 +85,20 @@ test("an ordered index build shows a percentage, a condition and two events, and
 });
 
 test("the ordered index status keeps its last value while no manager answers", () => {
-  const status = statusOf(see(RANGES, { known: store(RANGES, 40) }));
-  const down = statusOf({ ...see(RANGES, { status }), manager: { kind: "Unavailable", message: "down" } });
+  const status = statusOf(seeTable(RANGES, { known: store(RANGES, 40) }));
+  const down = statusOf({ ...seeTable(RANGES, { status }), manager: { kind: "Unavailable", message: "down" } });
   expect(down).toMatchObject({ distribution: "Range", orderedKeys: { percent: 40 } });
   expect(conditionOf(down, "OrderedKeysReady")).toEqual(conditionOf(status, "OrderedKeysReady"));
 });
 
 test("OrderedKeysReady reports an index build that waits for disk space", () => {
   const orderedKeys = { isReady: false, percent: 5, readyReplicas: 0, replicas: 2, fullNodes: ["demo-nodes-1"] };
-  const status = statusOf(see(ORDERED, { known: { ...store(ORDERED), orderedKeys } }));
+  const status = statusOf(seeTable(ORDERED, { known: { ...store(ORDERED), orderedKeys } }));
   expect(conditionOf(status, "OrderedKeysReady")?.message).toContain("waits for disk space on demo-nodes-1");
 });
 
 test("an approximate table is not created with a field that needs exact counts", () => {
-  expect(plan(see({ ...APPROXIMATE, quota: { maxBytes: "1Gi" } }))).toMatchObject({
+  expect(plan(seeTable({ ...APPROXIMATE, quota: { maxBytes: "1Gi" } }))).toMatchObject({
     desired: undefined,
     blocker: { reason: "InvalidSpec", message: expect.stringMatching(/^spec.quota.maxBytes cannot be set/) },
   });
@@ -132,7 +106,7 @@ test("an approximate table is not created with a field that needs exact counts",
 
 test("an approximate table is sent to the managers once, and its size is marked in the status", () => {
   const known = { ...store(APPROXIMATE), keys: 10, bytes: 2048 };
-  const settled = see(APPROXIMATE, { known });
+  const settled = seeTable(APPROXIMATE, { known });
   expect([known.spec.keyCount, plan(settled).desired]).toEqual(["Approximate", undefined]);
   expect(statusOf(settled).size).toMatch(/^~2/);
 });

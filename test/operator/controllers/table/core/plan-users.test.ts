@@ -3,7 +3,6 @@
 import { expect, test } from "vitest";
 import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { decodeValues } from "../../../../../operator/api/v1alpha1/passwords.ts";
-import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
 import { retry } from "../../../../../operator/controllers/core/task.ts";
 import { eventsOfSpec, eventsOfTable } from "../../../../../operator/controllers/status/core/status-events.ts";
 import { listBindings, planBinding } from "../../../../../operator/controllers/table/core/plan-binding.ts";
@@ -20,6 +19,7 @@ import {
   withFindings,
 } from "../../../../support/operator/cluster-observations.ts";
 import { tableStatusOf } from "../../../../support/operator/reconciles.ts";
+import { seeTable } from "../../../../support/operator/table-observations.ts";
 
 type Secrets = Readonly<Record<string, Readonly<Record<string, string>> | undefined>>;
 
@@ -40,18 +40,14 @@ interface Scene {
 }
 
 function see(spec: object, { secrets, known, cluster, version = "0.8.0" }: Scene = {}): TableObservation {
-  const metadata = { namespace: "team", name: "orders", uid: "uid", generation: 2 };
-  const live = { metadata, spec: { clusterRef: { name: "demo" }, ...spec } };
   const encode = (values: Secrets[string]) =>
     values && Object.fromEntries(Object.entries(values).map(([key, text]) => [key, base64(text)]));
   const userSecrets = new Map(
     Object.entries({ ...SECRETS, ...secrets }).map(([name, values]) => [name, encode(values)]),
   );
   return {
-    live,
-    spec: tableSpec.parse(live.spec),
+    ...seeTable(spec),
     cluster: { ...observe({ nodes: {}, ...cluster }).live, status: { clusterID: CLUSTER_ID, version, epoch: 7 } },
-    siblings: [live],
     password: userSecrets.get("table"),
     userSecrets,
     manager: withFindings({
@@ -61,8 +57,6 @@ function see(spec: object, { secrets, known, cluster, version = "0.8.0" }: Scene
       tables: known ? [known] : [],
       nodes: [],
     }),
-    clusterDomain: "cluster.local",
-    nowMs: NOW_MS,
   };
 }
 

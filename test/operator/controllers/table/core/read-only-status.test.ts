@@ -3,39 +3,18 @@
 import { expect, test } from "vitest";
 import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import type { ReadOnlyStatus } from "../../../../../node/meta/tables/read-only.ts";
-import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
 import { eventsOfSpec, eventsOfTable } from "../../../../../operator/controllers/status/core/status-events.ts";
 import { planTable } from "../../../../../operator/controllers/table/core/plan-table.ts";
 import type {
   TableObservation,
   TableStatus,
 } from "../../../../../operator/controllers/table/core/table-observation.ts";
-import { CLUSTER_ID, hashPassword, leads, NOW_MS, observe } from "../../../../support/operator/cluster-observations.ts";
+import { hashPassword } from "../../../../support/operator/cluster-observations.ts";
 import { tableStatusOf } from "../../../../support/operator/reconciles.ts";
+import { seeTable } from "../../../../support/operator/table-observations.ts";
 
 const ON = { readOnly: true };
 const NONE_READY = { kind: "Unavailable", message: "down" } as const;
-
-interface Scene {
-  readonly known?: TableReply;
-  readonly status?: TableStatus;
-}
-
-function see(spec: object, { known, status = {} }: Scene = {}): TableObservation {
-  const metadata = { namespace: "team", name: "orders", uid: "uid", generation: 2 };
-  const live = { metadata, spec: { clusterRef: { name: "demo" }, ...spec }, status };
-  const tables = known ? [known] : [];
-  return {
-    live,
-    spec: tableSpec.parse(live.spec),
-    cluster: { ...observe({ nodes: {} }).live, status: { clusterID: CLUSTER_ID } },
-    siblings: [live],
-    password: undefined,
-    manager: { kind: "Leads", status: leads(3).status, clusterId: CLUSTER_ID, tables, nodes: [] },
-    clusterDomain: "cluster.local",
-    nowMs: NOW_MS,
-  };
-}
 
 const plan = (observation: TableObservation) => planTable(observation, hashPassword);
 const statusOf = (observation: TableObservation) => tableStatusOf(observation, plan(observation));
@@ -46,14 +25,14 @@ function store(spec: object, state?: ReadOnlyStatus["state"]): TableReply {
   const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
   const rest = { name: "orders", replicas: 2, slots, keys: 0, bytes: 0, isReady: true, findings: [] };
   const readOnly = state && { state, waitsFor: "demo-nodes-1" };
-  return { ...rest, ...plan(see(spec)).desired, readOnly } as unknown as TableReply;
+  return { ...rest, ...plan(seeTable(spec)).desired, readOnly } as unknown as TableReply;
 }
 
 test("the ReadOnly condition turns True only once the nodes refuse writes, and is removed as soon as spec.readOnly is unset", () => {
-  let status = statusOf(see({}, { known: store({}) }));
+  let status = statusOf(seeTable({}, { known: store({}) }));
   const step = (spec: object, known: TableReply): string => {
     const before = status;
-    status = statusOf(see(spec, { known, status }));
+    status = statusOf(seeTable(spec, { known, status }));
     const events = eventsOfTable(before, status).filter(({ action }) => action === "Update");
     const { status: holds = "-", reason = "-" } = conditionOf(status) ?? {};
     return [conditionOf(status, "Ready")?.status, holds, reason, ...events.map((event) => event.reason)].join(" ");
@@ -81,22 +60,22 @@ test("the ReadOnly condition turns True only once the nodes refuse writes, and i
 test("after `readOnly` is turned off and on again, the ReadOnly condition stays False until the managers have the latest spec", () => {
   const known = { ...store(ON, "Enforced"), generation: 0 };
   // The request that turned `readOnly` off may still reach the managers, and make the table writable.
-  const off = statusOf(see({}, { known }));
-  expect(conditionOf(statusOf(see(ON, { known, status: off })))?.status).toBe("False");
+  const off = statusOf(seeTable({}, { known }));
+  expect(conditionOf(statusOf(seeTable(ON, { known, status: off })))?.status).toBe("False");
   // An edit of another field cannot make the table writable, so the condition stays True.
-  const on = statusOf(see(ON, { known: store(ON, "Enforced") }));
-  expect(conditionOf(statusOf(see(ON, { known, status: on })))?.status).toBe("True");
+  const on = statusOf(seeTable(ON, { known: store(ON, "Enforced") }));
+  expect(conditionOf(statusOf(seeTable(ON, { known, status: on })))?.status).toBe("True");
 });
 
 test("a `readOnly` that waits for a restore to finish is not reported as a blocker, so the restore's progress stays visible", () => {
   const known = { ...store(ON, "Applying"), restore: { state: "restoring" } } as const;
-  expect(plan(see(ON, { known })).blocker).toBeUndefined();
+  expect(plan(seeTable(ON, { known })).blocker).toBeUndefined();
 });
 
 test.each([
   ["Enforced", "True"],
   ["Applying", "False"],
 ] as const)("the ReadOnly condition keeps its value during a manager outage: state %s, ReadOnly=%s", (state, holds) => {
-  const status = statusOf(see(ON, { known: store(ON, state) }));
-  expect(conditionOf(statusOf({ ...see(ON, { status }), manager: NONE_READY }))?.status).toBe(holds);
+  const status = statusOf(seeTable(ON, { known: store(ON, state) }));
+  expect(conditionOf(statusOf({ ...seeTable(ON, { status }), manager: NONE_READY }))?.status).toBe(holds);
 });
