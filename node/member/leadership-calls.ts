@@ -1,4 +1,4 @@
-/** A node's requests to the managers about lease votes and hand-overs (meta/api/leadership-api.ts). */
+/** A node's requests to the managers about lease votes, in-sync sets and hand-overs (meta/api/leadership-api.ts). */
 
 import { type Clock, delay } from "../base/clock.ts";
 import { codeOf, messageOf } from "../base/errors.ts";
@@ -10,6 +10,7 @@ import {
   type HandOverReply,
   handOverReplySchema,
   RELIEF_LIMIT_MS,
+  type SetChanges,
 } from "../meta/api/leadership-api.ts";
 import { STOP_WARMING_LIMIT_MS, type WarmingOrder } from "../meta/api/warming-api.ts";
 import { GRANT_MS } from "../meta/lease-rules.ts";
@@ -65,6 +66,11 @@ export class LeadershipCalls implements ManagerPort {
   async reportSteppedDown(slots: readonly HandedSlot[]): Promise<boolean> {
     const call = { schema: changedReplySchema, body: { ...this.#agent.caller, slots }, timeoutMs: CALL_TIMEOUT_MS };
     return (await this.#agent.ask("POST", "/v1/nodes/stepped-down", call).catch(() => undefined)) !== undefined;
+  }
+
+  async changeSets(changes: SetChanges): Promise<void> {
+    const call = { schema: changedReplySchema, body: { ...this.#agent.caller, ...changes }, timeoutMs: CALL_TIMEOUT_MS };
+    await this.#agent.ask("POST", "/v1/nodes/in-sync-sets", call).catch(() => undefined);
   }
 
   /**

@@ -1,6 +1,6 @@
-/** The interface through which leases and hand-overs call the managers. member/leadership-calls.ts implements it. */
+/** The interface through which leases, in-sync sets and hand-overs call the managers. member/leadership-calls.ts implements it. */
 
-import type { HandedSlot } from "../meta/api/leadership-api.ts";
+import type { HandedSlot, SetChanges } from "../meta/api/leadership-api.ts";
 import type { HeartbeatReply } from "../meta/api/manager-api.ts";
 import type { WarmingOrder } from "../meta/api/warming-api.ts";
 import type { Topology } from "../meta/topology/topology.ts";
@@ -21,6 +21,8 @@ export interface ManagerPort {
   askGrant(epoch: number): Promise<number>;
   /** Reports that this node has stopped leading the slots. Resolves with false if the manager may not have received the report. */
   reportSteppedDown(slots: readonly HandedSlot[]): Promise<boolean>;
+  /** Asks the leading manager to change in-sync sets. It never rejects, because only a new topology shows the result. */
+  changeSets(changes: SetChanges): Promise<void>;
   /** Sends the next heartbeat to the manager at once, because there is a change to report. */
   heartbeatNow(): void;
 }

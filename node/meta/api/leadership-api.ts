@@ -1,10 +1,10 @@
 /**
- * The messages of the manager's HTTP API about slot leadership: lease votes (grants), hand-overs and failover.
+ * The messages of the manager's HTTP API about slot leadership: lease votes (grants), in-sync sets, hand-overs and failover.
  */
 
 import { z } from "zod";
 import { runningCommandSchema } from "../reports/node-busy.ts";
-import { clusterIdSchema, countSchema, nodeIdSchema, startIdSchema, tableIdSchema } from "../schemas.ts";
+import { clusterIdSchema, countSchema, nodeIdSchema, replicaIdSchema, startIdSchema, tableIdSchema } from "../schemas.ts";
 import { warmingProgressSchema } from "./warming-api.ts";
 
 const callerSchema = { nodeId: nodeIdSchema, startId: startIdSchema };
@@ -38,6 +38,44 @@ export const steppedDownRequestSchema = z.object({
   slots: z.array(handedSlotSchema).max(MAX_HANDED_SLOTS + 16_384),
 });
 export type SteppedDownRequest = z.infer<typeof steppedDownRequestSchema>;
+
+/** The most drops, and the most joins, in one request. That is a follower of every slot of the largest table. */
+export const MAX_SET_CHANGES = 16_384;
+
+/**
+ * Why a leader asks to stop waiting for a follower.
+ * - `unlinked`: the follower's link has stayed closed.
+ * - `stalled`: it owes an acknowledgement, and has made no progress for the detection time.
+ * - `unwritable`: it keeps closing its stream without appending, as on a full disk.
+ * - `copying`: it needs a snapshot.
+ * - `fenced`: it is the leader that this one has replaced in a failover.
+ * - `stopping`: it has announced its stop.
+ * - `moved`: a move removes it.
+ */
+const dropReasonSchema = z.enum(["unlinked", "stalled", "unwritable", "copying", "fenced", "stopping", "moved"]);
+export type DropReason = z.infer<typeof dropReasonSchema>;
+
+/** `[table id, slot, the term in which the caller leads, the follower, why]` */
+const setDropSchema = z.tuple([tableIdSchema, countSchema, countSchema, replicaIdSchema, dropReasonSchema]);
+export type SetDrop = z.infer<typeof setDropSchema>;
+
+/** `[table id, slot, the term in which the caller leads, the follower, its awaitedEpoch]` */
+const setJoinSchema = z.tuple([tableIdSchema, countSchema, countSchema, replicaIdSchema, countSchema]);
+export type SetJoin = z.infer<typeof setJoinSchema>;
+
+/**
+ * A leader's request to change the in-sync sets of its slots. The manager commits the changes that it can, and ignores the rest.
+ * The leader repeats a change for as long as its reason holds and its topology lacks it.
+ */
+export const setChangesRequestSchema = z.object({
+  ...callerSchema,
+  /** Followers to drop from the set. The caller has synced the log that it inherited. */
+  drops: z.array(setDropSchema).max(MAX_SET_CHANGES),
+  /** Awaited followers that have every write that the caller has acknowledged. Their marks are on the caller's disk. */
+  joins: z.array(setJoinSchema).max(MAX_SET_CHANGES),
+});
+export type SetChangesRequest = z.infer<typeof setChangesRequestSchema>;
+export type SetChanges = Pick<SetChangesRequest, "drops" | "joins">;
 
 export const changedReplySchema = z.object({ clusterId: clusterIdSchema, epoch: countSchema });
 

@@ -4,8 +4,8 @@
  * In the grammar, integers are big-endian, varint is LEB128, and zigzag maps 0, −1, 1, −2 … to 0, 1, 2, 3 …:
  *
  *   value   = u8 version, u8 flags, varint slots, varint nodes, node id (16 bytes)*, slot*, u32 crc
- *   slot    = u8 (leader + 1) << 4 | replicas, varint term, replica*, in version 2 varint marks (slot-marks.ts)
- *   replica = varint node index, varint zigzag(id − previous id)
+ *   slot    = u8 (leader + 1) << 4 | replicas, varint term, replica*, from version 2 varint marks (slot-marks.ts)
+ *   replica = varint node index, varint zigzag(id − previous id), in version 3 varint set mark (in-sync-set.ts)
  *
  * A value with flags = 1 is a change. It contains only some slots, each preceded by its slot number as a varint.
  * Example: one slot, term 1, led by replica 1 on node 00…0a: 01 00 01 01 00×15 0a 11 01 00 02 <crc>.
@@ -19,14 +19,15 @@ import { crc32 } from "../../base/bytes/crc32.ts";
 import { OperatingError } from "../../base/errors.ts";
 import { type NodeId, type ReplicaId, replicaId } from "../ids.ts";
 import { REDIS_SLOT_COUNT } from "../slot.ts";
+import { decodeSetMark, encodeSetMark, isMarked, withSetMark } from "./in-sync-set.ts";
 import { marksOf, withMarks } from "./slot-marks.ts";
 import type { Replica, SlotAssignment } from "./topology.ts";
 
 /**
- * The newest format version. It adds each slot's optional fields, such as its successor and learners (slot-marks.ts).
- * A whole assignment without such fields is still written as version 1.
+ * Version 2 adds each slot's optional fields, such as its successor and learners (slot-marks.ts), and version 3 the in-sync sets.
+ * A value is written in the lowest version that can hold it. A change has at least version 2.
  */
-const VERSION = 2;
+const VERSION = 3;
 const IS_CHANGE = 1;
 const NODE_ID_BYTES = 16;
 /** The most replicas of a slot. The count is stored in four bits. */
@@ -54,7 +55,8 @@ function encode(slots: readonly SlotAssignment[], numbers: readonly number[] | u
   }
   const writer = new ByteWriter(64 + nodeIndex.size * NODE_ID_BYTES + slots.length * 16);
   const hasMarks = numbers !== undefined || slots.some((slot) => marksOf(slot) !== 0);
-  writer.u8(hasMarks ? VERSION : 1);
+  const version = slots.some(({ replicas }) => replicas.some(isMarked)) ? 3 : hasMarks ? 2 : 1;
+  writer.u8(version);
   writer.u8(numbers === undefined ? 0 : IS_CHANGE);
   writer.varint(slots.length);
   writer.varint(nodeIndex.size);
@@ -73,8 +75,9 @@ function encode(slots: readonly SlotAssignment[], numbers: readonly number[] | u
       assert(Number.isSafeInteger(2 * difference), "the zigzag of two ids' difference is a safe integer");
       writer.varint(difference >= 0 ? 2 * difference : -2 * difference - 1);
       previousId = replica.id;
+      if (version >= 3) writer.varint(encodeSetMark(replica));
     }
-    if (hasMarks) writer.varint(marksOf(slot));
+    if (version >= 2) writer.varint(marksOf(slot));
   }
   writer.u32(crc32(writer.buf, 0, writer.length));
   return writer.written();
@@ -102,6 +105,7 @@ function decodeInto(
 ): number {
   const isChange = flags === IS_CHANGE;
   const reader = openValue(value, where, flags);
+  const version = value[0] as number;
   const slotCount = reader.varint();
   if (!isChange && (slotCount < 1 || slotCount > REDIS_SLOT_COUNT))
     throw reader.fault(`${slotCount} slots are not from 1 to ${REDIS_SLOT_COUNT}`);
@@ -125,9 +129,10 @@ function decodeInto(
       previousId += zigzag % 2 === 0 ? zigzag / 2 : -(zigzag + 1) / 2;
       if (previousId < 1 || previousId >= REPLICA_ID_LIMIT)
         throw reader.fault(`slot ${slot}: replica id ${previousId}`);
-      replicas.push({ id: replicaId(previousId) satisfies ReplicaId, node });
+      const replica: Replica = { id: replicaId(previousId) satisfies ReplicaId, node };
+      replicas.push(version >= 3 ? withSetMark(replica, decodeSetMark(reader.varint())) : replica);
     }
-    const marked = withMarks({ term, leader, replicas }, value[0] === 1 ? 0 : reader.varint());
+    const marked = withMarks({ term, leader, replicas }, version >= 2 ? reader.varint() : 0);
     if (marked === undefined) throw reader.fault(`slot ${slot}: its marks name a replica that it does not have`);
     slots[slot] = marked;
   }
@@ -144,8 +149,8 @@ function openValue(value: Buffer, where: string, flags: number): ByteReader {
   const reader = new ByteReader(fault);
   const crcAt = value.length - 4;
   if (value.length < 8) throw fault(`${value.length} bytes are too few`);
-  if (value[0] !== 1 && value[0] !== VERSION)
-    throw fault(`version ${value[0]} is not known, this program knows 1 and ${VERSION}`);
+  const [version = 0] = value;
+  if (version < 1 || version > VERSION) throw fault(`version ${version} is not known, this program knows 1 to ${VERSION}`);
   if (crc32(value, 0, crcAt) !== value.readUInt32BE(crcAt)) throw fault("wrong checksum");
   if (value[1] !== flags) throw fault(`flags ${value[1]} are not known`);
   reader.reset(value, 2, crcAt);

@@ -69,6 +69,7 @@ export const tableFieldsSchema = z.object({
   hashSeed: z.string().regex(/^[0-9a-f]{16}$/, "must be 16 lower-case hex digits"),
   passwordHashes: passwordHashesSchema,
   minInSyncReplicas: minInSyncSchema.optional(),
+  synchrony: z.enum(["joining", "on"]).optional(),
   leaders: z.literal("Together").optional(),
   isArchived: z.literal(true).optional(),
   isRestoring: z.literal(true).optional(),

@@ -37,8 +37,13 @@ import {
   topologyNodeSchema,
 } from "./codec.ts";
 import { externalAccessSchema } from "./external-access.ts";
+import { decodeSetMark, encodeSetMark, isMarked, setMarkOf, withSetMark } from "./in-sync-set.ts";
 import { marksOf, withMarks } from "./slot-marks.ts";
-import type { SlotAssignment, Topology, TopologyTable } from "./topology.ts";
+import type { Replica, SlotAssignment, Topology, TopologyTable } from "./topology.ts";
+
+/** A replica as `[id, node, set mark]`. The mark of a replica that is out is omitted (in-sync-set.ts). */
+const replicaChangeSchema = z.tuple([replicaIdSchema, nodeIdSchema, countSchema.optional()]);
+type ReplicaChange = z.infer<typeof replicaChangeSchema>;
 
 const slotChangeSchema = z.tuple([
   z.int().min(0).max(16383),
@@ -47,7 +52,7 @@ const slotChangeSchema = z.tuple([
     .int()
     .min(-1)
     .max(MAX_REPLICAS - 1),
-  z.array(z.tuple([replicaIdSchema, nodeIdSchema])).max(MAX_REPLICAS),
+  z.array(replicaChangeSchema).max(MAX_REPLICAS),
   countSchema.optional(),
 ]);
 
@@ -144,7 +149,7 @@ function diffAssignments(from: Topology, to: Topology): Record<string, Assignmen
     const changed: z.infer<typeof slotChangeSchema>[] = [];
     for (const [slot, assignment] of slots.entries()) {
       if (isSameSlot(before[slot], assignment)) continue;
-      const replicas = assignment.replicas.map(({ id, node }): [typeof id, NodeId] => [id, node]);
+      const replicas = assignment.replicas.map(encodeReplica);
       const { term, leader } = assignment;
       const marks = marksOf(assignment);
       changed.push(marks === 0 ? [slot, term, leader, replicas] : [slot, term, leader, replicas, marks]);
@@ -238,11 +243,19 @@ function applyChange(
   const slots = [...before];
   for (const [slot, term, leader, replicas, marks = 0] of change.slots) {
     if (slot >= slots.length) return { ok: false, path, message: `slot ${slot} of ${slots.length}` };
-    const marked = withMarks({ term, leader, replicas: replicas.map(([id, node]) => ({ id, node })) }, marks);
+    const marked = withMarks({ term, leader, replicas: replicas.map(decodeReplica) }, marks);
     if (marked === undefined) return { ok: false, path, message: `slot ${slot}: marks ${marks} do not fit it` };
     slots[slot] = marked;
   }
   return { ok: true, value: slots };
+}
+
+function encodeReplica(replica: Replica): ReplicaChange {
+  return isMarked(replica) ? [replica.id, replica.node, encodeSetMark(replica)] : [replica.id, replica.node];
+}
+
+function decodeReplica([id, node, mark = 0]: ReplicaChange): Replica {
+  return withSetMark({ id, node }, decodeSetMark(mark));
 }
 
 function changedValues<K, V>(from: ReadonlyMap<K, V>, to: ReadonlyMap<K, V>): V[] {
@@ -253,5 +266,8 @@ export function isSameSlot(a: SlotAssignment | undefined, b: SlotAssignment): bo
   if (a === b) return true;
   if (a === undefined || a.term !== b.term || a.leader !== b.leader) return false;
   if (a.replicas.length !== b.replicas.length || marksOf(a) !== marksOf(b)) return false;
-  return a.replicas.every((replica, i) => replica.id === b.replicas[i]?.id && replica.node === b.replicas[i]?.node);
+  return a.replicas.every((replica, i) => {
+    const other = b.replicas[i] as Replica;
+    return replica.id === other.id && replica.node === other.node && setMarkOf(replica) === setMarkOf(other);
+  });
 }

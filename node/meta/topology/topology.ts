@@ -38,6 +38,13 @@ export type Consistency = "Asynchronous" | "Consistent";
  */
 export type ClientRouting = "Forward" | "Redirect" | "Standalone";
 
+/**
+ * In both stages, a leader replies only after it has synced a write, and its slot's in-sync set has it (in-sync-set.ts).
+ * - `joining`: the table was asynchronous, and a slot accepts writes although its set has no members yet.
+ * - `on`: a slot accepts writes only once its set has members.
+ */
+export type Synchrony = "joining" | "on";
+
 export interface TopologyTable {
   readonly id: TableId;
   readonly name: string;
@@ -58,8 +65,10 @@ export interface TopologyTable {
   readonly hashSeed: string;
   /** The SHA-256 hash (hex) of each accepted password. There are two during a rotation, and none if the table needs no password. */
   readonly passwordHashes: readonly string[];
-  /** The reply to a write waits until this many followers have its entry. The default is 0. */
+  /** A write is acknowledged only if at least this many followers have it. The default is 0. */
   readonly minInSyncReplicas?: number | undefined;
+  /** Set while the table is synchronous. Absent in an asynchronous or consistent table, a standby, and during a restore. */
+  readonly synchrony?: Synchrony | undefined;
   /**
    * With `Together`, the manager puts all slots on the same nodes, and lets one node lead them all.
    * If absent, it spreads them over the nodes.
@@ -101,6 +110,10 @@ export interface Replica {
   readonly node: NodeId;
   /** The replica was added to a slot that had data, and the manager has not seen it in sync yet. */
   readonly isLearner?: true;
+  /** The replica is a member of its slot's in-sync set. */
+  readonly isSetMember?: true;
+  /** Set while the replica is joining the in-sync set. The epoch tells this attempt from earlier ones. */
+  readonly awaitedEpoch?: number;
 }
 
 /** A move in progress, which will remove the replica `from` (slot-moves.ts). */
