@@ -180,7 +180,7 @@ export class DataPlane implements Service {
       fatal,
       ...(deps.onDamage && { onUnwritable: () => this.#room.refuseAll(UNWRITABLE) }),
       ceilingOf: (space) => this.executors.find(space.table as TableId, space.slot)?.followersAcknowledged ?? Infinity,
-      commitIndexOf: (space) => this.executors.find(space.table as TableId, space.slot)?.commitIndex ?? Infinity,
+      commitIndexOf: (space) => this.executors.find(space.table as TableId, space.slot)?.finalIndex ?? Infinity,
       makeDiskRoom: () => this.#room.makeRoom(),
       isDiskLow: () => !this.#room.hasRoom,
       isServed: (space) => this.executors.isServed(space.table as TableId, space.slot),

@@ -25,7 +25,7 @@ export type FsyncPolicy = "always" | "everysec" | "no";
 
 const SYNC_EVERY_MS = 1000;
 /** With the policy `everysec`: once a write has been unsynced for this long, a turn that writes blocks on an fsync of its own. */
-const LATE_SYNC_MS = 2000;
+export const LATE_SYNC_MS = 2000;
 
 export interface SyncerDeps {
   readonly clock: Clock;
@@ -110,10 +110,8 @@ export class LogSyncer {
     } else if (this.policy === "everysec") {
       if (this.#uncoveredSinceMs === Number.POSITIVE_INFINITY) this.#uncoveredSinceMs = this.#deps.clock.monotonicMs();
       const oldestMs = Math.min(this.#coveredSinceMs, this.#uncoveredSinceMs);
-      if (this.#inFlight && this.#deps.clock.monotonicMs() - oldestMs > LATE_SYNC_MS) {
-        this.lateSyncCount++;
-        this.syncNow();
-      } else this.#schedule();
+      if (this.#inFlight && this.#deps.clock.monotonicMs() - oldestMs > LATE_SYNC_MS) this.syncLate();
+      else this.#schedule();
     }
     this.publish();
   }
@@ -127,6 +125,12 @@ export class LogSyncer {
     this.#durable = this.#synced;
     this.#published?.resolve();
     this.#published = undefined;
+  }
+
+  /** Like `syncNow`, because a sync in the background has taken LATE_SYNC_MS. */
+  syncLate(): void {
+    this.lateSyncCount++;
+    this.syncNow();
   }
 
   /** Makes all that was written durable, on this thread. @throws OperatingError BinlogSyncFailed. */

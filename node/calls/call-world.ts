@@ -9,7 +9,6 @@ import type { BlockedCalls } from "./blocking/blocked.ts";
 import type { SocketPoll } from "./blocking/socket-poll.ts";
 import type { ForwardingClient } from "./forwarding/forwarding-client.ts";
 import type { LocalSlots } from "./local-slots.ts";
-import type { HeldReplies } from "./replies/held-replies.ts";
 import type { Routes } from "./routes.ts";
 import type { Backlog } from "./scheduling/backlog.ts";
 import type { LoadWaits } from "./scheduling/load-waits.ts";
@@ -31,7 +30,6 @@ export interface CallWorld {
   readonly longRuns: LongRuns;
   readonly scripting: Scripting;
   readonly forwardingClient: ForwardingClient;
-  readonly held: HeldReplies;
   readonly watchLimit: WatchLimit;
   readonly abandoned: AbandonedCalls;
   readonly abandonedReads: AbandonedReads;

@@ -79,10 +79,10 @@ export class Calls implements Service {
   readonly split: SplitCalls;
   readonly waits: ReplicaWaits;
   readonly forwardingClient: ForwardingClient;
-  readonly held: HeldReplies;
   readonly followerReads: FollowerReads;
   readonly forwardingServer: ForwardingServer;
   readonly scripting: Scripting;
+  readonly #held: HeldReplies;
   readonly #world: CallWorld;
   readonly #lookouts: Lookouts;
   readonly #deps: CallsDeps;
@@ -114,7 +114,7 @@ export class Calls implements Service {
     const blocked = new BlockedCalls(clock, executors, scripting.holds);
     executors.serveBlockedBy?.(() => blocked.serve());
     const ofScripts = { holds: scripting.holds, scripts: scripting.runner };
-    const localDeps = { self, clock, log, executors, turn, backlog, blocked, held, writeDelayMs, ...ofScripts };
+    const localDeps = { self, clock, log, executors, turn, backlog, blocked, writeDelayMs, ...ofScripts };
     const local: LocalSlots = new LocalSlots(localDeps);
     const longRuns = new LongRuns({ ...common, memory, blocked, holds: scripting.holds, rests: account.rests });
     const forwardingClient = new ForwardingClient(clock, turn, () => routes.brokenLinkCount++);
@@ -127,7 +127,6 @@ export class Calls implements Service {
       longRuns,
       scripting,
       forwardingClient,
-      held,
       watchLimit: new WatchLimit(this.tables, memory),
       memory,
       abandoned: new AbandonedCalls(),
@@ -148,7 +147,7 @@ export class Calls implements Service {
     this.backlog = backlog;
     this.blocked = blocked;
     this.forwardingClient = forwardingClient;
-    this.held = held;
+    this.#held = held;
     this.followerReads = new FollowerReads(world, executors);
     this.split = new SplitCalls(world, new Prng(deps.seed), this.#openCursors());
     this.waits = new ReplicaWaits(world, deps.waitFollowers);
@@ -185,6 +184,11 @@ export class Calls implements Service {
     return new SpreadWait(what, { world: this.#world, lookouts: this.#lookouts, ...client });
   }
 
+  /** Whether this node's replies in the table wait until their entries are committed. */
+  awaitsCommits(table: TableId): boolean {
+    return this.tables.get(table)?.isConsistent === true || this.local.isSynchronous(table);
+  }
+
   /** Runs a call on the node's own behalf, and returns its reply. */
   async ask(call: SlotCall): Promise<Buffer> {
     const [reply] = await new Parts(this.#world).ask([call]);
@@ -207,7 +211,7 @@ export class Calls implements Service {
     if (this.#isChangeDue) return;
     this.#isChangeDue = true;
     queueMicrotask(() => {
-      const { blocked, routes, held, loadWaits } = this.#world;
+      const { blocked, routes, loadWaits } = this.#world;
       this.#isChangeDue = false;
       // Reroute the blocked commands of slots that this node has lost.
       // Keep those of a slot that it still leads, and that only pauses briefly to start a new term.
@@ -218,7 +222,7 @@ export class Calls implements Service {
         ({ table, slot }) =>
           routes.table?.peerOf(table.id, slot) !== undefined && !this.#deps.executors.find(table.id, slot)?.isServing,
       );
-      held.noteChange();
+      this.#held.recheck();
       this.forwardingClient.wake();
     });
   }

@@ -8,12 +8,12 @@ import type { ReservedKeys } from "./blocking/reserved-keys.ts";
 import { requireCallMemory, UNMEASURED_CALL_BYTES } from "./call-memory.ts";
 import type { RecentWrites } from "./core/recent-writes.ts";
 import type { WriteThrottle } from "./core/write-throttle.ts";
-import type { HeldReplies } from "./replies/held-replies.ts";
+import { NO_REPLICAS } from "./replies/refusals.ts";
 import type { Backlog } from "./scheduling/backlog.ts";
 import type { Turn } from "./scheduling/turn.ts";
 import { stepsOf } from "./scripts/sliced-call.ts";
 import type { TableHolds } from "./scripts/table-holds.ts";
-import { isQuick, needsFollowers, type SlotCall } from "./slot-call.ts";
+import { isQuick, mayLeaveSlot, type SlotCall } from "./slot-call.ts";
 import { waitsForRoom } from "./table-limits.ts";
 
 /**
@@ -28,6 +28,7 @@ export type GateWait =
   | "locked"
   | "reserved"
   | "fewFollowers"
+  | "unconfirmed"
   | "turnFull"
   | "delayed"
   | "overQuota"
@@ -53,7 +54,6 @@ export interface GateDeps {
   readonly executors: Executors;
   readonly turn: Turn;
   readonly backlog: Backlog;
-  readonly held: HeldReplies;
   readonly holds: Pick<TableHolds, "isAny" | "check" | "find">;
   /** Returns how many ms to delay the next write because the database is behind. */
   readonly writeDelayMs: () => number;
@@ -77,8 +77,8 @@ export function passGates(call: SlotCall, pace: GatePace, deps: GateDeps): Stop 
     // One of the call's keys is reserved for a blocked pop, while the leader checks that the pop's client is still there.
     // A script with exclusive use of the table ignores the reservation, because the pop is waiting for that script.
     (deps.reserved.isAny && deps.reserved.holds(call) && holds.find(table.id) === undefined && "reserved") ||
-    // The slot has fewer followers than the table's `minInSyncReplicas`, so a write must wait.
-    (isWrite && needsFollowers(call) && !deps.held.admits(call) && "fewFollowers") ||
+    // A synchronous leader lacks the followers for a write, or is waiting for them.
+    (isWrite && deps.executors.leaderships?.hasSyncSlots && findWriteStop(call, deps.executors)) ||
     // Other calls have used up this turn.
     (pace.takesTurns && deps.turn.isFull && "turnFull") ||
     // Flushes to the database are lagging, so writes are throttled.
@@ -108,6 +108,13 @@ export function findLock(
 ): KeyLock | undefined {
   if (holds.find(call.table.id) !== undefined) return undefined;
   return executors.changes.locks.findBlocking(call.table.id, stepsOf(call));
+}
+
+/** A task is let through, because its parts pass the gates by themselves. */
+function findWriteStop(call: SlotCall, executors: Executors): Stop | undefined {
+  if (call.kind === "task") return undefined;
+  const stop = executors.find(call.table.id, call.slot)?.leadership?.findWriteStop?.(call.slot, mayLeaveSlot(call));
+  return stop === "stalled" ? { error: NO_REPLICAS } : stop;
 }
 
 function stopOf(verdict: string | undefined): Stop | false {

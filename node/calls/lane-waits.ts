@@ -23,6 +23,7 @@ export const LANE_WAITS: Readonly<Record<LaneWait, (world: CallWorld, lane: Wait
   watchLoad: ({ loadWaits }, lane, call) =>
     loadWaits.add(call, present((call as WatchCall).watch.loaded, "a watch's load"), lane.suspend()),
   reserved: ({ blocked }, lane, call) => blocked.reserved.wait(call, lane.suspend()),
+  unconfirmed: ({ routes }, lane) => routes.scheduleRetry(lane.suspend()),
   turnFull: ({ turn }, lane) => turn.join({ onTurnEnd: lane.suspend() }),
   delayed: (world, lane) => world.clock.after(lane.throttle?.beginDelay(world.writeDelayMs()) ?? 0, lane.suspend()),
   overQuota: (_, lane, { table }) => table.limits?.whenRoom(lane.suspend()),

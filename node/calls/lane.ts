@@ -27,7 +27,7 @@ import { type CallLane, type CallState, type FirstAttempt, OpenCall } from "./op
 import { dependencyOf, NO_DEPENDENCY } from "./replies/dependencies.ts";
 import { OVERTAKEN } from "./replies/refusals.ts";
 import { READ_AHEAD_KEYS } from "./scheduling/read-ahead.ts";
-import { isBlocking, LARGE_BYTES, mayLeaveSlot, needsFollowers, type SlotCall } from "./slot-call.ts";
+import { isBlocking, LARGE_BYTES, mayLeaveSlot, type SlotCall } from "./slot-call.ts";
 
 /**
  * The value of `#writeEpoch` while the lane has not written. That field keeps the lowest epoch of any write, so any real epoch
@@ -172,7 +172,6 @@ export class Lane implements CallLane, Pace {
    */
   call(call: SlotCall, reply: ReplyWriter): OpenCall | undefined {
     if (this.#head !== undefined && (this.#waitingCount > 0 || !this.#mayBegin(call))) return this.enqueue(call);
-    if (needsFollowers(call)) return this.#append(createOpenCall(call, this, "due"));
     const attempt = this.attemptLocally(call, reply);
     if (attempt === "done") {
       if (this.mayForward) this.dependency = dependencyOf(call);

@@ -7,7 +7,7 @@ import { assert, present } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Logger } from "../base/log.ts";
 import { mayServeBlocked } from "../commands/table/command.ts";
-import type { NodeId } from "../meta/ids.ts";
+import type { NodeId, TableId } from "../meta/ids.ts";
 import type { RefusalReply } from "../resp/memory-shortage.ts";
 import { OUTPUT_LIMIT_TEXT, type ReplyWriter } from "../resp/reply.ts";
 import type { ScriptNeed } from "../scripts/attendance.ts";
@@ -20,11 +20,10 @@ import type { CallOrigin } from "./call-origin.ts";
 import { RecentWrites } from "./core/recent-writes.ts";
 import { findLock, type GateDeps, type GatePace, type GateWait, isLight, passGates } from "./gates.ts";
 import { execAbortText, failureText } from "./replies/refusals.ts";
-import type { LogEnd } from "./replies/unconfirmed-groups.ts";
 import { ReadAhead } from "./scheduling/read-ahead.ts";
 import { ScanLoads } from "./scheduling/scan-loads.ts";
 import { stepsOf } from "./scripts/sliced-call.ts";
-import { hasOneKey, type RunningTask, type SlotCall, type TaskCall } from "./slot-call.ts";
+import { hasOneKey, type RunningTask, readsOnlyKeys, type SlotCall, type TaskCall } from "./slot-call.ts";
 
 /** A call whose `weightBytes` exceeds this counts as heavy. It may not overtake the heavy jobs that its table has in the backlog. */
 const HEAVY_BYTES = 64 * 1024;
@@ -109,8 +108,14 @@ export class LocalSlots {
     return this.#deps.executors.isDiskRemote === true;
   }
 
+  /** Whether this node leads slots of the table, and their replies wait for its sync and its followers. */
+  isSynchronous(table: TableId): boolean {
+    return this.#deps.executors.leaderships?.isSynchronous(table) === true;
+  }
+
   attempt(call: SlotCall, pace: Pace, reply: ReplyWriter): Attempt {
     const deps = this.#deps;
+    call.isIndependent = false;
     const executor = call.kind === "task" ? undefined : deps.executors.find(call.table.id, call.slot);
     if (call.kind === "task" ? call.node !== deps.self : !executor?.isServing) return "elsewhere";
     if (call.table.isConsistent && executor?.isConsistent === false) return "elsewhere";
@@ -125,8 +130,12 @@ export class LocalSlots {
     reply.isRedis74 = call.table.isRedis74;
     this.outputLimitBytes = reply.outputLimitBytes = pace.outputLimitBytes ?? Number.POSITIVE_INFINITY;
     const mark = reply.length;
+    const { leaderships } = deps.executors;
+    const exposureCount = leaderships?.exposureCount;
     const attempt = isUntimed ? this.#run(call, executor, reply) : this.#runTimed(call, executor, reply);
     assert(attempt === "done" || reply.length === mark, "a call that is not done has written no reply");
+    if (attempt === "done" && leaderships?.hasSyncSlots && leaderships.exposureCount === exposureCount)
+      call.isIndependent = readsOnlyKeys(call) && !call.table.isConsistent && !executor?.isConsistent;
     this.#pace = undefined;
     this.outputLimitBytes = outerLimitBytes;
     reply.outputLimitBytes = Number.POSITIVE_INFINITY;
@@ -148,17 +157,6 @@ export class LocalSlots {
   /** The executor on which the call's attempt has just been made. */
   executorOf(call: SlotCall): SlotExecutor {
     return present(this.#deps.executors.find(call.table.id, call.slot), "the executor of a call that ran here");
-  }
-
-  /**
-   * Returns the last log index of each slot that the call wrote, or of its own slot if `writtenSlots` names none.
-   * The call must have just run on this node.
-   */
-  endsOf({ table, slot, writtenSlots }: SlotCall): LogEnd[] {
-    return (writtenSlots?.length ? writtenSlots : [slot]).map((one) => ({
-      slot: one,
-      index: present(this.#deps.executors.find(table.id, one), "the executor of a call that ran here").state.index,
-    }));
   }
 
   #runTimed(call: SlotCall, executor: SlotExecutor | undefined, reply: ReplyWriter): Attempt {
@@ -216,13 +214,11 @@ export class LocalSlots {
       reply.ok();
     } else if (call.kind === "command") {
       outcome = executor.executeAcross(call, reply);
-      if (outcome === "done") call.writtenSlots = executor.writtenSlots;
     } else if (isIntact === false) reply.nilArray();
     else {
       reply.array(call.steps.length);
       if (call.steps.length === 0) return "done";
       outcome = executor.executeAll(call, reply);
-      if (outcome === "done") call.writtenSlots = executor.writtenSlots;
     }
     return outcome;
   }

@@ -28,7 +28,7 @@ import type { AskedCall } from "./forwarding/asked-runs.ts";
 import type { SendWindow } from "./forwarding/send-window.ts";
 import { LANE_WAITS } from "./lane-waits.ts";
 import type { Attempt, Pace } from "./local-slots.ts";
-import { dependencyOf, NO_DEPENDENCY } from "./replies/dependencies.ts";
+import { dependencyOf } from "./replies/dependencies.ts";
 import {
   errorReply,
   execAbortText,
@@ -50,7 +50,6 @@ import {
   isDataRead,
   LARGE_BYTES,
   mustPrecede,
-  needsFollowers,
   type RunningTask,
   type SlotCall,
 } from "./slot-call.ts";
@@ -96,11 +95,8 @@ export interface CallLane extends Pace {
   onState(open: OpenCall, before: CallState): void;
 }
 
-/**
- * The result of the first attempt to execute a call. Two values mean that no attempt has been made yet.
- * With `due`, `OpenCall.begin` makes it. With undefined, the call's lane makes it later.
- */
-export type FirstAttempt = Attempt | "due" | undefined;
+/** The result of the first attempt to execute a call. Undefined if there was none, and the call's lane makes it later. */
+export type FirstAttempt = Attempt | undefined;
 
 export class OpenCall implements AskedCall, SharedRead {
   readonly call: SlotCall;
@@ -166,8 +162,7 @@ export class OpenCall implements AskedCall, SharedRead {
   begin(taker: ReplyTaker): void {
     this.taker = taker;
     if (this.lane.world.abandoned.isAny && this.#replaceAbandoned()) return;
-    if (this.#firstAttempt === "due") this.attempt();
-    else if (this.#firstAttempt !== undefined) this.#follow(this.#firstAttempt);
+    if (this.#firstAttempt !== undefined) this.#follow(this.#firstAttempt);
     if (!isShareable(this.call) || !this.lane.isOfClient || this.lane.onlyCall !== this) return;
     this.#numberRead();
     this.shareRead();
@@ -268,7 +263,7 @@ export class OpenCall implements AskedCall, SharedRead {
   onExecuted(reply: Reply, announced?: Promise<unknown>): void {
     const { call } = this;
     const lane = this.lane;
-    const { turn, routes, local, held } = lane.world;
+    const { turn, routes } = lane.world;
     const taker = this.readNumber === 0 ? (this.taker as ReplyTaker) : { answer: (safe: Reply) => this.#deliver(safe) };
     const answer = settlerOf(taker, reply, lane.mayForward);
     const settle: Settle = announced === undefined ? answer : (error) => void announced.then(() => answer(error));
@@ -277,11 +272,7 @@ export class OpenCall implements AskedCall, SharedRead {
     this.become("done");
     this.taker?.onExecuted?.();
     if (reply.length === 1) turn.noteReplyBeside(sizeOfPieces(reply));
-    if (needsFollowers(call)) {
-      const ends = local.endsOf(call);
-      lane.window.noteReply(sizeOfPieces(reply));
-      turn.whenSafe(NO_DEPENDENCY, (error) => (error ? settle(error) : held.holdForFollowers(call, ends, settle)));
-    } else turn.whenSafe(dependencyOf(call), settle);
+    turn.whenSafe(dependencyOf(call), settle);
   }
 
   /**
@@ -481,8 +472,9 @@ export class OpenCall implements AskedCall, SharedRead {
   }
 
   #awaitFollowers(): void {
-    if (this.lane.world.held.awaitFollowers(this.call, this.lane)) return;
-    this.fail(refusalTextOf(this.call, NO_REPLICAS));
+    const { routes } = this.lane.world;
+    if (routes.awaitsFollowers(this.call)) routes.scheduleRetry(this.lane.suspend());
+    else this.fail(refusalTextOf(this.call, NO_REPLICAS));
   }
 
   /** Retries the call soon, or fails it with `text` if its deadline has passed. */
@@ -503,7 +495,7 @@ export class OpenCall implements AskedCall, SharedRead {
     if (!isLate && !this.lane.world.routes.isCutOff(this.call, this.#findNode())) return false;
     // The wait is over. In a consistent table, keep waiting anyway if a replica's node is alive but its thread is blocked.
     // The leader may only be waiting for that voter to respond.
-    return !(this.call.table.isConsistent && this.lane.world.held.hasBusyReplica(this.call));
+    return !(this.call.table.isConsistent && this.lane.world.routes.hasBusyReplica(this.call));
   }
 
   #load({ loaded }: Miss): void {

@@ -7,7 +7,7 @@
 import { present } from "../base/assert.ts";
 import type { Clock } from "../base/clock.ts";
 import type { NodeId, TableId } from "../meta/ids.ts";
-import { isBarred } from "../meta/lease-rules.ts";
+import { failoverWaitMsOf, isBarred } from "../meta/lease-rules.ts";
 import type { Topology } from "../meta/topology/topology.ts";
 import { isConsistent } from "../meta/topology/voters.ts";
 import { RouteTable } from "./core/route.ts";
@@ -22,15 +22,10 @@ import { type CallTarget, LED_SLOTS } from "./slot-call.ts";
  * Polling checks their deadlines, and retries a peer that refused a call without a new epoch.
  */
 const RECHECK_MS = 50;
-/** How long a call waits for a leader on a standalone node, whose topology has no leases. */
-const RESTART_WAIT_MS = 5_000;
-/**
- * The time allowed for a failover after the failure is detected.
- * It covers the case that the managers must first elect their own leader.
- */
-const FAILOVER_WAIT_MS = 7_000;
 /** How long a forwarded call waits here for its slot to be served. It is then handed back, and waits at the client's node. */
 const HOLD_MS = 1_000;
+/** How long writes wait while a slot has fewer followers than `minInSyncReplicas`. A new leader's followers connect within moments. */
+const FOLLOWERS_WAIT_MS = 2_000;
 
 export class Routes {
   readonly self: NodeId;
@@ -38,14 +33,17 @@ export class Routes {
   table: RouteTable | undefined;
   epoch = 0;
   /** How long a call waits for a leader of its slot before it is refused. */
-  waitMs = RESTART_WAIT_MS;
+  waitMs = failoverWaitMsOf(undefined);
   /**
    * Counts the peer links that have closed without a Goodbye message.
    * Such a peer may have crashed and lost writes, even if the topology does not show it.
    */
   brokenLinkCount = 0;
   cuts = NO_CUTS;
+  /** Whether a peer is silent only because its main thread is blocked. */
+  isBusy: (node: NodeId) => boolean = () => false;
   readonly #patience: Patience;
+  readonly #followersPatience: Patience;
   readonly #takeoverEpochs = new Map<TableId, Map<number, number>>();
   readonly #waiters: Waiters;
   #topology: Topology | undefined;
@@ -53,6 +51,7 @@ export class Routes {
   constructor(self: NodeId, clock: Clock) {
     this.self = self;
     this.#patience = new Patience(clock, HOLD_MS);
+    this.#followersPatience = new Patience(clock, FOLLOWERS_WAIT_MS);
     this.#waiters = new Waiters(clock, RECHECK_MS);
   }
 
@@ -77,7 +76,7 @@ export class Routes {
     this.#topology = topology;
     this.table = new RouteTable(topology, this.self, this.table);
     this.epoch = epoch;
-    this.waitMs = leases === undefined ? RESTART_WAIT_MS : leases.detectionMs + FAILOVER_WAIT_MS;
+    this.waitMs = failoverWaitMsOf(leases);
     return new Set(takeovers.flatMap(({ replaced }) => replaced ?? []));
   }
 
@@ -127,9 +126,20 @@ export class Routes {
     return !isBarred(leases, node) && assignments.get(table.id)?.[slot]?.successor === undefined;
   }
 
-  /** Retries the calls that wait for a leader. Call this when the topology, the lease or a replica's role has changed. */
+  /** Whether a write should still wait for the followers that its table's `minInSyncReplicas` asks for. */
+  awaitsFollowers({ table }: CallTarget): boolean {
+    return this.#followersPatience.lasts(table.id);
+  }
+
+  /** Whether a replica of the slot is on a node whose thread is blocked. */
+  hasBusyReplica({ table, slot }: CallTarget): boolean {
+    return this.topology.assignments.get(table.id)?.[slot]?.replicas.some(({ node }) => this.isBusy(node)) ?? false;
+  }
+
+  /** Retries the calls that wait for a leader or for followers. Call this when the topology, the lease or a replica's role has changed. */
   noteChange(): void {
     this.#patience.renew();
+    this.#followersPatience.renew();
     this.#waiters.wakeAll();
   }
 

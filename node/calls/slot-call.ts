@@ -38,11 +38,8 @@ interface CallBase extends CallTarget {
   readonly isWrite: boolean;
   /** The size of the arguments, plus `ARGUMENT_BYTES` for each argument. It estimates both memory and work. */
   readonly weightBytes: number;
-  /**
-   * The slots that the call changed when it ran on this node.
-   * Set only for a call that can write outside `slot`, such as a script.
-   */
-  writtenSlots?: readonly number[];
+  /** Whether the call has run on this node, and has read nothing that waits for its confirmation. */
+  isIndependent: boolean;
   /** The loads of a call that keeps missing the cache. Its OpenCall sets them for each of its attempts. */
   loads?: CallLoads | undefined;
 }
@@ -107,13 +104,35 @@ export type SlotCall = CommandCall | BatchCall | WatchCall | TaskCall;
 
 export function commandCall({ table, slot, protocol }: CallTarget, command: DataCommand, argv: Argv): CommandCall {
   const { isWrite, isProgram: isAcross } = command;
-  return { kind: "command", table, slot, protocol, isWrite, weightBytes: weigh(argv), command, isAcross, argv };
+  return {
+    kind: "command",
+    table,
+    slot,
+    protocol,
+    isWrite,
+    isIndependent: false,
+    weightBytes: weigh(argv),
+    command,
+    isAcross,
+    argv,
+  };
 }
 
 /** Returns the call for a command whose keys are in several slots of a `Together` table. */
 export function acrossCall({ table, slot, protocol }: CallTarget, command: DataCommand, argv: Argv): CommandCall {
   const { isWrite } = command;
-  return { kind: "command", table, slot, protocol, isWrite, weightBytes: weigh(argv), command, isAcross: true, argv };
+  return {
+    kind: "command",
+    table,
+    slot,
+    protocol,
+    isWrite,
+    isIndependent: false,
+    weightBytes: weigh(argv),
+    command,
+    isAcross: true,
+    argv,
+  };
 }
 
 /** Whether the call may read or write in other slots than its own. */
@@ -125,7 +144,7 @@ export function batchCall(target: CallTarget, steps: readonly BatchStep[], watch
   const { table, slot, protocol } = target;
   const isWrite = steps.some(({ command }) => command.flags.includes("write"));
   const weightBytes = steps.reduce((sum, { argv }) => sum + weigh(argv), watch?.sizeBytes ?? 0);
-  return { kind: "batch", table, slot, protocol, isWrite, weightBytes, steps, watch };
+  return { kind: "batch", table, slot, protocol, isWrite, isIndependent: false, weightBytes, steps, watch };
 }
 
 export function watchCall(
@@ -133,7 +152,7 @@ export function watchCall(
   keys: readonly DatabaseKey[],
   watch: Watch,
 ): WatchCall {
-  return { kind: "watch", table, slot, protocol, isWrite: false, weightBytes: 0, keys, watch };
+  return { kind: "watch", table, slot, protocol, isWrite: false, isIndependent: false, weightBytes: 0, keys, watch };
 }
 
 export function taskCall({ table, slot, protocol }: CallTarget, task: Task): TaskCall {
@@ -144,6 +163,7 @@ export function taskCall({ table, slot, protocol }: CallTarget, task: Task): Tas
     slot,
     protocol,
     isWrite,
+    isIndependent: false,
     weightBytes: weigh(argv),
     node,
     argv,
@@ -175,9 +195,19 @@ export function isDataRead(call: SlotCall): boolean {
   return !call.isWrite && (call.kind === "command" || (call.kind === "task" && call.dataCommand !== undefined));
 }
 
-/** Whether the call's reply must wait for followers. False for a task, because its parts do the waiting. */
-export function needsFollowers(call: SlotCall): boolean {
-  return call.isWrite && call.table.minInSync > 0 && call.kind !== "task";
+/**
+ * Whether the call's reply depends only on the records that it has looked up by their keys, in its last attempt.
+ * That is true for a task with keys too. It replies at once only if its parts need not wait (multi-slot/parts.ts).
+ */
+export function readsOnlyKeys(call: SlotCall): boolean {
+  if (call.isWrite) return false;
+  if (call.kind === "command") return isKeyed(call.command) && !mayBlock(call.command, call.argv);
+  if (call.kind === "batch") return call.watch === undefined && call.steps.every(({ command }) => isKeyed(command));
+  return call.kind === "watch" || (call.dataCommand !== undefined && isKeyed(call.dataCommand));
+}
+
+function isKeyed({ keys, isProgram }: DataCommand): boolean {
+  return keys.kind !== "none" && !isProgram;
 }
 
 /** Whether a client could tell from its replies or its data that `later` was executed before `earlier`. */

@@ -74,11 +74,6 @@ export class TableView {
   wantsTogether = false;
   /** The number of followers that must have a write before it is answered. */
   minInSync = 0;
-  /**
-   * The table's `minInSyncReplicas`, even if it is consistent. A write that ran just before the table became consistent still needs
-   * that many followers, because no election has committed it yet.
-   */
-  declaredMinInSync = 0;
   /** Whether the table is consistent: its replicas elect their leaders, and replies wait for the commit. */
   isConsistent = false;
   /** Whether the table is being restored. Only the restore's connections may then use its data. */
@@ -166,8 +161,7 @@ export class Tables {
       view.wantsTogether = table.leaders === "Together";
       view.isTogether = isTogether(topology, table.id);
       view.isConsistent = isConsistent(topology, table.id);
-      view.declaredMinInSync = table.minInSyncReplicas ?? 0;
-      view.minInSync = view.isConsistent ? 0 : view.declaredMinInSync;
+      view.minInSync = view.isConsistent ? 0 : (table.minInSyncReplicas ?? 0);
       this.#byId.set(table.id, view);
       this.#byName.set(table.name, view);
       if (!view.isOpen) this.#lockedCount++;

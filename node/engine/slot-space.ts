@@ -23,6 +23,7 @@ import { builtShare } from "./ordered/build-position.ts";
 import type { FrozenIndex, SlotIndex } from "./ordered/slot-index.ts";
 import type { ExpiryGaps } from "./reads/expiry-gaps.ts";
 import type { TreeId } from "./transaction.ts";
+import type { UnconfirmedWrites } from "./transactions/unconfirmed-writes.ts";
 
 /** A slot's dirty state at one applied index, frozen for a flush. */
 export interface FrozenSet {
@@ -94,6 +95,8 @@ export class SlotSpace {
   databases: DatabaseMap | undefined;
   /** Set if the slot's counts are approximate. It is replaced whenever the slot is emptied or rolled back. */
   approximation: Approximation | undefined;
+  /** Set while this replica leads its slot in a synchronous table. */
+  unconfirmed: UnconfirmedWrites | undefined = undefined;
   nextTreeId: number;
   /** The estimated size of all records and pages, with their keys. */
   sizeBytes: number;

@@ -38,6 +38,10 @@ export class LeadershipCalls implements ManagerPort {
     return this.#agent.topologySaver.kept;
   }
 
+  get keptAtStart(): Topology | undefined {
+    return this.#agent.keptAtStart;
+  }
+
   get lastReply(): ManagerPort["lastReply"] {
     return this.#agent.lastReply;
   }
@@ -69,7 +73,11 @@ export class LeadershipCalls implements ManagerPort {
   }
 
   async changeSets(changes: SetChanges): Promise<void> {
-    const call = { schema: changedReplySchema, body: { ...this.#agent.caller, ...changes }, timeoutMs: CALL_TIMEOUT_MS };
+    const call = {
+      schema: changedReplySchema,
+      body: { ...this.#agent.caller, ...changes },
+      timeoutMs: CALL_TIMEOUT_MS,
+    };
     await this.#agent.ask("POST", "/v1/nodes/in-sync-sets", call).catch(() => undefined);
   }
 

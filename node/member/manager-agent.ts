@@ -118,6 +118,8 @@ const NOT_ADMITTED = "NameInUse";
 const FATAL_CODES: readonly string[] = ["WrongCluster", "ProtocolVersion"];
 
 export class ManagerAgent implements Service, TopologySource {
+  /** The topology that the node's previous process left on the disk. */
+  keptAtStart: Topology | undefined;
   readonly topologySaver: TopologySaver;
   /** Called when a heartbeat's reply asks this node to poll for the manager's questions, for example because a console is open. */
   onWatched: (() => void) | undefined;
@@ -221,6 +223,7 @@ export class ManagerAgent implements Service, TopologySource {
     try {
       const kept = await this.#file.read();
       this.topologySaver.kept = kept;
+      this.keptAtStart = kept;
       this.#topology = kept && forgetUnheld(kept);
       this.#displaced = kept === undefined ? [] : listDisplaced(kept);
       this.#received = kept && this.#topology === kept && this.#displaced.length === 0 ? kept : undefined;

@@ -44,15 +44,7 @@ export interface PeeringOptions {
 export interface PeeringDeps extends Omit<ReplicationDeps, "self" | "onRoles" | "onSkipped"> {
   readonly calls: Pick<
     Calls,
-    | "forwardingClient"
-    | "forwardingServer"
-    | "held"
-    | "followerReads"
-    | "bus"
-    | "noteRoles"
-    | "turn"
-    | "routes"
-    | "memory"
+    "forwardingClient" | "forwardingServer" | "followerReads" | "bus" | "noteRoles" | "turn" | "routes" | "memory"
   >;
   /** The certificate to present to peers, and the CA to verify them with. If undefined, links use plain TCP. */
   readonly tls?: TlsSource | undefined;
@@ -81,8 +73,7 @@ export class Peering implements Service {
     });
     const { dialled, accepted } = this.replication;
     const dialBack = { onOpen: (link: PeerLink) => this.#pool.dialNow(link.peer as NodeId), onClose() {} };
-    const { forwardingClient, forwardingServer, held, bus } = deps.calls;
-    held.followers = this.replication.leader;
+    const { forwardingClient, forwardingServer, bus } = deps.calls;
     const { follower, grants, consensus } = this.replication;
     deps.calls.followerReads.freshness = new Freshness({ clock, follower, heardMs: (node) => grants.watch(node) });
     const secret = createPeerSecret(options.secret);
@@ -100,8 +91,9 @@ export class Peering implements Service {
       isLinked: (node) => this.#pool.link(node) !== undefined,
     });
     deps.calls.routes.cuts = this.cuts;
-    held.isBusy = isBusy;
+    deps.calls.routes.isBusy = isBusy;
     consensus.blocked.probe = isBlockedByCommand;
+    this.replication.setChanges.owed.blocked.probe = isBlockedByCommand;
     const windows = new SharedWindows(() => WINDOWS_SHARE * deps.calls.memory.capacityBytes);
     const shared = { clock, logger, secret, tls: deps.tls, windows, explainsSilence };
     const linkOptions = { identity, ...(limits === undefined ? {} : { limits }) };

@@ -5,6 +5,7 @@
  */
 
 import type { Clock } from "../base/clock.ts";
+import type { Durations } from "../base/durations.ts";
 import type { Steps } from "../base/steps.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { Topology } from "../meta/topology/topology.ts";
@@ -76,7 +77,8 @@ export interface SlotCensusDeps extends WatchedPlane {
   readonly replication:
     | {
         readonly leader: Pick<ReplicationLeader, "followersOf">;
-        readonly consensus: Pick<Consensus, "measure" | "commitDurationsOf">;
+        readonly consensus: Pick<Consensus, "measure">;
+        commitDurationsOf(table: TableId): Durations | undefined;
       }
     | undefined;
   readonly topology: () => Topology | undefined;

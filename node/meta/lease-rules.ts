@@ -16,6 +16,13 @@ export const BOUND_MS = GRANT_MS * 1.01 + 1;
 export const DEFAULT_DETECTION_MS = 2000;
 /** A follower may replace its leader only if it lagged by at most this time when the leader last answered a heartbeat. */
 export const FOLLOWER_LAG_MS = 1500;
+/** How long a call waits for a leader on a node without managers. This is long enough for the leader's process to restart. */
+const RESTART_WAIT_MS = 5_000;
+/**
+ * The time allowed for a failover after the failure is detected.
+ * It covers the case that the managers must first elect their own leader.
+ */
+const FAILOVER_WAIT_MS = 7_000;
 
 /**
  * The revocation of a node's lease: from `epoch` on, the node gets no lease votes.
@@ -58,6 +65,11 @@ export function countNeededGrants(otherCount: number): number {
  */
 export function countNeededPromises(otherCount: number): number {
   return otherCount - countNeededGrants(otherCount) + 1;
+}
+
+/** Returns how long a call waits for the managers to replace a failed leader, or to drop a failed follower. */
+export function failoverWaitMsOf(rules: LeaseRules | undefined): number {
+  return rules === undefined ? RESTART_WAIT_MS : rules.detectionMs + FAILOVER_WAIT_MS;
 }
 
 export function isBarred(rules: LeaseRules | undefined, node: NodeId): boolean {

@@ -155,7 +155,7 @@ function readSlot(
   { maxBytes, reader, whenAhead }: Omit<ReadWait, "onLoading"> & { readonly maxBytes: number },
 ): SlotAnswer | SlotLoad {
   const { last } = log;
-  const endIndex = Math.min(last.index, log.commitIndex);
+  const endIndex = Math.min(last.index, log.finalIndex);
   const answer = (from: LogPosition, entries: readonly Buffer[]): SlotAnswer => {
     assert(entries.length === 0 || from.index + entries.length <= endIndex, "an archiver gets only committed entries");
     const { isServing } = log;

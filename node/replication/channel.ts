@@ -7,6 +7,12 @@ import type { NodeId } from "../meta/ids.ts";
 import type { BulkShare } from "../peers/bulk-queue.ts";
 import type { MessageName, MessageOf } from "../wire/messages.ts";
 
+/**
+ * A link that has carried this much is not silent, although its heartbeats and acknowledgements are late.
+ * They wait behind its window, which can take seconds if a fast link has suddenly become narrow.
+ */
+export const FLOWING_BYTES = 4096;
+
 export interface Channel {
   /** The node at the other side; known once it is open. */
   readonly peer: NodeId | undefined;

@@ -8,6 +8,8 @@ import type { Topology } from "../meta/topology/topology.ts";
 export interface ManagerPort {
   /** The newest topology that is on this node's disk. */
   readonly kept: Topology | undefined;
+  /** The topology that the node's previous process left on the disk. */
+  readonly keptAtStart?: Topology | undefined;
   /** The managers' reply to the latest heartbeat that got one. Each reply is a new object. */
   readonly lastReply?: Pick<HeartbeatReply, "downPeers"> | undefined;
   /** Calls `changed` after each change of `kept`. Returns a function that unsubscribes. */

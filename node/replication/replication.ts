@@ -1,13 +1,15 @@
 /**
- * Assembles one node's replication: streams, roles, candidacies, the lease, warming, hand-overs and consensus.
+ * Assembles one node's replication: streams, roles, in-sync sets, candidacies, the lease, warming, hand-overs and consensus.
  * The owner of the peer links connects them to `dialled` and `accepted`.
  */
 
 import type { Clock, Timer } from "../base/clock.ts";
+import type { Durations } from "../base/durations.ts";
 import type { Logger } from "../base/log.ts";
 import type { FileSystem } from "../binlog/file-system.ts";
 import type { SyncMark } from "../binlog/sync-mark.ts";
-import type { NodeId, ReplicaId } from "../meta/ids.ts";
+import type { NodeId, ReplicaId, TableId } from "../meta/ids.ts";
+import { failoverWaitMsOf } from "../meta/lease-rules.ts";
 import { FIT, type FitnessReports, judgeFitness } from "../meta/reports/fitness.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
 import type { TopologyTable } from "../meta/topology/topology.ts";
@@ -21,6 +23,8 @@ import { Consensus } from "./consensus/consensus.ts";
 import type { ElectedTopology } from "./consensus/elected-topology.ts";
 import { isLearnerIn } from "./core/learners.ts";
 import type { WantedReplica } from "./core/replica-roles.ts";
+import { SetChanges } from "./in-sync/set-changes.ts";
+import { SyncLeaders } from "./in-sync/sync-leaders.ts";
 import { ApplyCalls } from "./leadership/apply-calls.ts";
 import { Candidacies } from "./leadership/candidacies.ts";
 import { ClockWatch, type ClockWatchDeps } from "./leadership/clock-watch.ts";
@@ -91,6 +95,8 @@ export class Replication {
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
   readonly roles: ReplicaRoles;
+  readonly syncLeaders: SyncLeaders;
+  readonly setChanges: SetChanges;
   readonly grants: LeaseRenewer;
   readonly granter: Granter;
   readonly clocks: ClockWatch;
@@ -118,27 +124,13 @@ export class Replication {
   #learnersReport: Timer | undefined;
 
   constructor(deps: ReplicationDeps) {
-    const { clock, logger, random, source, host } = deps;
+    const { clock, logger, source, host } = deps;
     const epoch = () => source.current()?.epoch ?? 0;
     const recheck = () => this.roles.recheck();
     const shown = new ShownReplicas(source, host);
     const defer = queueMicrotask;
     const leader = new ReplicationLeader({ clock, logger, epoch, host: shown, topology: () => source.current() });
-    const follower = new ReplicationFollower({
-      clock,
-      logger,
-      random,
-      epoch,
-      defer,
-      onLost: deps.onLostWrites,
-      findLog: (table, slot) => host.find(table, slot),
-      wantsTogether: (table) => hasGroups(source.current()?.tables.get(table)) && !this.consensus.hasTable(table),
-      heardMs: (node) => this.grants.heardMs(node),
-      isLearner: (log) => isLearnerIn(source.current(), log),
-      onLearned: () => this.#reportLearners(),
-      onCopy: (log) => this.intact.noteCopy(log),
-      onTear: (log) => this.intact.noteTear(log),
-    });
+    const follower = this.#createFollower(deps, epoch);
     const clocks = new ClockWatch(deps);
     const onMissed = (node: NodeId): void => {
       this.candidacies.noteMissed(node);
@@ -148,7 +140,15 @@ export class Replication {
     const positions = new PositionClient({ epoch, defer });
     const hasLeft = (node: NodeId) => grants.hasLeft(node);
     const isSuspect = (replica: ReplicaId) => this.suspects.has(replica);
-    const candidacies = new Candidacies({ clock, logger, positions, follower, hasLeft, isSuspect, onMayLead: recheck });
+    const candidacies = new Candidacies({
+      clock,
+      logger,
+      positions,
+      follower,
+      hasLeft,
+      isSuspect: (wanted, log) => this.suspects.hasCandidate(wanted, log),
+      onMayLead: recheck,
+    });
     this.#deps = deps;
     this.leader = leader;
     this.follower = follower;
@@ -158,12 +158,12 @@ export class Replication {
     this.clocks = clocks;
     this.suspects = new SuspectReplicas({ ...deps, follower });
     this.intact = new IntactReplicas({ ...deps, follower, epochOf: (node) => grants.epochOf(node) });
+    this.syncLeaders = this.#createSyncLeaders();
+    const { syncLeaders } = this;
+    const isStopping = (node: NodeId) => this.cleanStop.isStopping(node);
+    this.setChanges = new SetChanges({ ...deps, leaders: syncLeaders, leader, grants, isStopping });
     this.backlogs = new ReplayBacklogs(clock, host);
-    const own = deps.stopRecords && {
-      startId: deps.stopRecords.startId,
-      records: new StopRecords({ ...deps.stopRecords, host: shown, logger }),
-    };
-    this.cleanStop = new CleanStop({ ...deps, leader, follower, own });
+    this.cleanStop = this.#createCleanStop(shown);
     this.#positionClient = positions;
     this.#positionServer = new PositionServer({ ...deps, host: shown, follower, isSuspect, onPromised: recheck });
     this.archiveEnds = new ArchiveEnds(deps);
@@ -172,7 +172,7 @@ export class Replication {
     this.#applies = new ApplyCalls(clock, follower);
     this.warmings = new WarmingOrders({ ...deps, host: shown, warming: host.warming });
     this.#warmReceiver = new WarmReceiver({ ...deps, host: shown, warming: host.warming });
-    this.#handOvers = new HandOvers({ ...deps, leader, follower, grants, applies: this.#applies });
+    this.#handOvers = new HandOvers({ ...deps, leader, follower, syncLeaders, grants, applies: this.#applies });
     this.consensus = this.#createConsensus();
     this.#histories = new Histories(shown);
     this.#removed = new RemovedReplicas({ ...deps, histories: this.#histories, onCompared: recheck });
@@ -181,10 +181,52 @@ export class Replication {
       leader,
       follower,
       candidacies,
+      syncLeaders,
       consensus: this.consensus,
       removed: this.#removed,
       archiveEnds: this.archiveEnds,
       onCarriedOut: this.#carriedOut,
+    });
+  }
+
+  #createFollower(deps: ReplicationDeps, epoch: () => number): ReplicationFollower {
+    const { clock, logger, random, source, host } = deps;
+    return new ReplicationFollower({
+      clock,
+      logger,
+      random,
+      epoch,
+      defer: queueMicrotask,
+      onLost: deps.onLostWrites,
+      findLog: (table, slot) => host.find(table, slot),
+      wantsTogether: (table) => hasGroups(source.current()?.tables.get(table)) && !this.consensus.hasTable(table),
+      heardMs: (node) => this.grants.heardMs(node),
+      isLearner: (log) => isLearnerIn(source.current(), log),
+      onLearned: () => this.#reportLearners(),
+      onCopy: (log) => this.intact.noteCopy(log),
+      onTear: (log) => this.intact.noteTear(log),
+    });
+  }
+
+  #createSyncLeaders(): SyncLeaders {
+    return new SyncLeaders({
+      ...this.#deps,
+      leader: this.leader,
+      limitMs: () => failoverWaitMsOf(this.#deps.source.current()?.leases),
+      onRound: () => this.setChanges.noteRound(),
+      onSynced: () => this.setChanges.check(),
+    });
+  }
+
+  #createCleanStop(host: ShownReplicas): CleanStop {
+    const { stopRecords, logger } = this.#deps;
+    return new CleanStop({
+      ...this.#deps,
+      leader: this.leader,
+      follower: this.follower,
+      own: stopRecords && { startId: stopRecords.startId, records: new StopRecords({ ...stopRecords, host, logger }) },
+      onAnnounced: () => this.setChanges.stop(),
+      onPeerStopping: () => this.setChanges.check(),
     });
   }
 
@@ -202,16 +244,28 @@ export class Replication {
   }
 
   /**
-   * Returns the replicas that may have lost entries that they acknowledged.
+   * Returns the replicas that may have lost entries that they acknowledged, or that may have only a part of a transaction.
    * A power cut cannot cause that in a consistent table, where only synced entries count.
    * So its replicas are listed only if the volume was restored from an older copy.
    */
   listSuspects(): ReplicaId[] {
-    const { consensus } = this;
-    const suspects = this.suspects.list();
-    if (suspects.length === 0) return consensus.listAbstaining();
-    const consistent = new Set([...this.#deps.host.all()].flatMap((log) => (log.isConsistent ? [log.replica] : [])));
-    return [...suspects.filter((replica) => !consistent.has(replica)), ...consensus.listAbstaining()];
+    const { consensus, follower, suspects } = this;
+    const isSuspect = (log: ReplicaLog) =>
+      suspects.has(log.replica) || (log.hasSetMembers && log.role !== "leader" && follower.gate.isTorn(log));
+    const logs = [...this.#deps.host.all()];
+    const known = new Set(logs.map(({ replica }) => replica));
+    return [
+      ...logs.filter((log) => log.replica !== 0 && !log.isConsistent && isSuspect(log)).map(({ replica }) => replica),
+      ...suspects.list().filter((replica) => !known.has(replica)),
+      ...consensus.listAbstaining(),
+    ];
+  }
+
+  /** Returns how long the table's turns have waited for their commit on this node, in the table's present mode. */
+  commitDurationsOf(table: TableId): Durations | undefined {
+    return this.consensus.hasTable(table)
+      ? this.consensus.commitDurationsOf(table)
+      : this.syncLeaders.durations.get(table);
   }
 
   /** All of replication's message handlers and listeners for this node's outgoing links. */
@@ -272,7 +326,16 @@ export class Replication {
         snapshotAbort: (channel: Channel, id: number, abort: SnapshotAbort) =>
           senderOn(channel).snapshotAbort(channel, id, abort),
       },
-      listeners: [leader, consensus, archive, this.archiveEnds, this.#standbys, this.cleanStop.accepted, this.warmings],
+      listeners: [
+        leader,
+        this.setChanges.accepted,
+        consensus,
+        archive,
+        this.archiveEnds,
+        this.#standbys,
+        this.cleanStop.accepted,
+        this.warmings,
+      ],
     };
   }
 
@@ -302,12 +365,14 @@ export class Replication {
   async stop(): Promise<void> {
     for (const forget of this.#subscriptions.splice(0)) forget();
     this.#handOvers.stop();
+    this.setChanges.stop();
     this.warmings.follow([]);
     this.#warmReceiver.stop();
     this.grants.stop();
     this.suspects.stop();
     this.intact.stop();
     await this.roles.stop();
+    this.syncLeaders.stop();
     await this.#removed.stop();
     await this.consensus.stop();
     this.#report?.cancel();
@@ -320,6 +385,7 @@ export class Replication {
     const { clock, manager, onRoles } = this.#deps;
     this.#led = led;
     this.grants.noteCarriedOut(epoch);
+    this.setChanges.noteTopology();
     this.#handOvers.startDue(led);
     onRoles();
     this.#report?.cancel();
@@ -337,6 +403,7 @@ export class Replication {
     const { manager } = this.#deps;
     this.consensus.noteKept();
     if (this.granter.promises(manager.kept).length > 0) manager.heartbeatNow();
+    this.setChanges.check();
     this.#handOvers.startDue();
   }
 

@@ -61,8 +61,6 @@ export interface LongRun {
   readonly blocker?: "lock" | "script" | undefined;
   /** Ends the run without a trace and lets go of what it holds. Does nothing once the run has ended. */
   cancel(): void;
-  /** The slots that a multi-slot command has changed. Set once the run is done. */
-  readonly writtenSlots?: readonly number[];
 }
 
 export interface BatchStep {
@@ -113,7 +111,7 @@ export interface SlotExecutor {
    * The node's lease does not apply to such a slot.
    */
   readonly isConsistent?: boolean;
-  /** Set while this replica is the elected leader of a consistent table's slot. */
+  /** Set while this replica leads its slot in a consistent or synchronous table. */
   readonly leadership?: Leadership | undefined;
   /** `index` is the last applied log entry, even if that entry is from the current turn and not written yet. */
   readonly state: { readonly index: number };
@@ -139,8 +137,6 @@ export interface SlotExecutor {
   executeAll(request: BatchRequest, reply: ReplyWriter): Outcome;
   /** Like `executeAll`, but for a single script, or a single command with keys in several slots. It may also return `block`. */
   executeAcross(request: AcrossRequest, reply: ReplyWriter): Outcome;
-  /** The slots that the last `executeAll` or `executeAcross` has changed. */
-  readonly writtenSlots: readonly number[];
   /**
    * Begins a command for which `execute` returned `long`. It may be called at any later time, even if the key has changed.
    * `argv` must stay valid and unchanged until the run ends.
@@ -187,8 +183,10 @@ export interface Executors {
   readonly scriptRuns?: ScriptRuns;
   /** The node's lease. Commands run if it was held when their turn began. Their replies may be sent only while it is held. */
   readonly lease: { readonly isHeld: boolean; nowMs(): number };
-  /** The state of this node's elected leaders of consistent tables. Implementations without consistent tables omit it. */
-  readonly leaderships?: Pick<Leaderships, "replicaCount" | "unsettled">;
+  /** This node's leaders of consistent and synchronous tables. Implementations without such tables omit it. */
+  readonly leaderships?: Readonly<
+    Pick<Leaderships, "replicaCount" | "hasSyncSlots" | "exposureCount" | "unsettled" | "isSynchronous">
+  >;
   readonly changes: KeyChanges;
   /** The time budget for background work. Implementations without background work omit it. */
   readonly account?: TimeAccount;

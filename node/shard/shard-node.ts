@@ -56,8 +56,8 @@ export interface MutableStamp {
 /** A long script or EXEC (see LastingRun) whose commands have all been executed. The next multi-slot transaction commits it. */
 export interface FinishedRun {
   readonly replies: Buffer;
-  /** Commits the run, and returns the changed slots. @throws `CommandRefused` before it changes any. */
-  commit(): readonly number[];
+  /** Commits the run. @throws `CommandRefused` before it changes any slot. */
+  commit(): void;
 }
 
 export interface ShardNodeDeps {

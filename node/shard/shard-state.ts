@@ -62,6 +62,8 @@ export abstract class ShardState implements RunSlot {
   archiveNeedsFrom = 1;
   /** The highest committed index. No flush, and no replay on a follower, goes beyond it. Infinity in an asynchronous table. */
   commitIndex = Number.POSITIVE_INFINITY;
+  /** In a synchronous table, the leader's entries after this index may still be discarded. Infinity on other replicas. */
+  confirmedIndex = Number.POSITIVE_INFINITY;
   leadership: Leadership | undefined = undefined;
   /** The quota of the slot's table, if it has one. */
   quota: SlotQuota | undefined = undefined;
@@ -117,6 +119,11 @@ export abstract class ShardState implements RunSlot {
     return this.commitIndex !== Number.POSITIVE_INFINITY;
   }
 
+  /** No flush, archive or named backup goes beyond this index, because a new leader may discard the later entries. */
+  get finalIndex(): number {
+    return Math.min(this.commitIndex, this.confirmedIndex);
+  }
+
   get isLeading(): boolean {
     return this.#isReady;
   }
@@ -131,7 +138,7 @@ export abstract class ShardState implements RunSlot {
     return this.#isFenced || this.#isReady ? FENCED : RECOVERING;
   }
 
-  keepChanges(): void {
+  keepChanges(isNoop = false): void {
     const { state, log } = this;
     assert(this.standby === undefined || log.index === 1, "only the replicator makes entries in a standby's slot");
     this.#noteChanges();
@@ -141,7 +148,7 @@ export abstract class ShardState implements RunSlot {
     state.nowMs = this.node.stamp.nowMs;
     this.data.commit(state);
     this.quota?.noteCommit(log.slot);
-    this.leadership?.noteEntry({ slot: log.slot, term: log.term, index: log.index });
+    this.leadership?.noteEntry({ slot: log.slot, term: log.term, index: log.index }, isNoop);
   }
 
   notifyWatchers(): void {
@@ -173,7 +180,7 @@ export abstract class ShardState implements RunSlot {
    */
   logTime(leastMs: number): boolean {
     const node = this.node;
-    if (this.state.nowMs >= leastMs) return true;
+    if (this.state.nowMs >= leastMs || !this.#isLeaderInTerm) return true;
     if (node.heldTables.has(this.table) || (this.standby !== undefined && this.log.index > 0)) return false;
     this.appendNoop();
     return true;
@@ -188,7 +195,7 @@ export abstract class ShardState implements RunSlot {
     const { index } = this.log;
     this.node.log.writer.appendNoop(this.log, this.node.stamp, link);
     this.housekeeping.count("noops", index);
-    this.commit();
+    this.commit(true);
   }
 
   noteUse(): void {
@@ -374,7 +381,8 @@ export abstract class ShardState implements RunSlot {
   }
 
   protected begin(seed: number, loads?: CallLoads, leastMs = 0): void {
-    const { stamp, deps } = this.node;
+    const { stamp, deps, leaderships } = this.node;
+    leaderships.noteExpiries();
     stamp.nowMs = Math.max(this.nowMs(), leastMs);
     stamp.seed = seed;
     stamp.level = deps.level();
@@ -384,9 +392,14 @@ export abstract class ShardState implements RunSlot {
     lookups.absent = 0;
   }
 
-  protected commit(): void {
-    this.keepChanges();
+  protected commit(isNoop = false): void {
+    this.keepChanges(isNoop);
     this.#watchers?.notify();
+  }
+
+  /** Whether the replica may append entries: it leads, and has applied the log that it inherited. */
+  get #isLeaderInTerm(): boolean {
+    return this.#role === "leader" && this.state.index === this.log.index && (this.#isReady || this.#isFenced);
   }
 
   /** Reports the open transaction's changed keys to the watchers and to `node.changes`. Call it just before the commit. */

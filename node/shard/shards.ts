@@ -254,9 +254,10 @@ export class Shards implements Executors {
   endTurn(): string | undefined {
     const { log, leaderships } = this.#node;
     try {
-      if (leaderships.replicaCount > 0) leaderships.logExpiries();
+      if (leaderships.isInUse) leaderships.logExpiries();
       const written = log.writer.endTurn();
       if (this.#listenerCount > 0) this.#notify(written);
+      leaderships.endTurn(true);
       this.#node.endTurnTime();
       return undefined;
     } catch (thrown) {
@@ -269,6 +270,7 @@ export class Shards implements Executors {
       for (const { table } of undone) this.changes.listener?.onLost(table);
       log.writer.forgetTurn();
       if (this.#listenerCount > 0) this.#notify(undone);
+      leaderships.endTurn(false);
       return `MISCONF Errors writing to the log: ${messageOf(thrown.cause ?? thrown)}`;
     }
   }

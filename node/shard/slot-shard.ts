@@ -47,7 +47,6 @@ import { NOT_SERVED, type RunRequest, TableRun, TOO_EARLY } from "./transactions
 
 export class SlotShard extends ShardState implements SlotExecutor, RunHost {
   refusal: Refusal | undefined;
-  writtenSlots: readonly number[] = [];
   /** The seeds that random commands reuse when they retry after a cache miss. Created at the first such miss. */
   #keptSeeds: KeptSeeds | undefined;
 
@@ -108,6 +107,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     node.executedCount++;
     this.quota?.noteUse(command, argv);
     if (command.countsLookups) node.countLookups(this.keyspace);
+    node.leaderships.noteExpiries(this);
     const { sampler } = node;
     if (--sampler.countdown <= 0) sampler.sample(this, { command, argv });
     const movedBytes = hasChanges ? argv.end(argv.count - 1) - argv.start(0) : reply.length - mark;
@@ -250,7 +250,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     let outcome: Outcome;
     try {
       outcome = run.executeAll(what, reply);
-      this.writtenSlots = run.commit();
+      run.commit();
     } catch (thrown) {
       if (thrown === MISS) run.noteMiss();
       const loaded = run.rollback();
@@ -278,6 +278,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     reply.end();
     this.missCount = 0;
     node.countLookups(this.keyspace);
+    node.leaderships.noteExpiries();
     return outcome;
   }
 
@@ -303,10 +304,12 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     // Clear `finished` first. The commit wakes blocked commands,
     // which would otherwise commit this run again instead of executing.
     this.node.finished = undefined;
+    // The run has read its records in earlier turns, when they may have been unconfirmed.
+    this.node.leaderships.noteExposure();
     const mark = reply.begin();
     try {
       reply.raw(finished.replies);
-      this.writtenSlots = finished.commit();
+      finished.commit();
       return "done";
     } catch (thrown) {
       reply.rewind(mark);

@@ -53,7 +53,7 @@ export class NodeFigures {
         name,
         commands: counts,
         keyspace: plane.executors.keyspaceOf(id),
-        commits: replication?.consensus.commitDurationsOf(id),
+        commits: replication?.commitDurationsOf(id),
         led: this.census.tables.get(id),
         expiryLagMs: this.census.expiryLagsMs.get(id) ?? 0,
         clientCount: clientCounts.get(id) ?? 0,

@@ -420,7 +420,6 @@ export class BlockedCalls {
       waiter.loads ??= this.#executors.openLoads(call.table, []);
       void waiter.loads.noteMiss();
     }
-    if (call.isAcross) call.writtenSlots = isAcross ? executor.writtenSlots : [executor.slot];
     if (outcome === "done" && call.isWrite) watched.popCount++;
     if (outcome === "done") this.#endOffer(waiter, []);
     if (outcome === "done" || outcome === "refused") this.#forget(waiter);

@@ -17,7 +17,7 @@ import { type CallLane, type FirstAttempt, OpenCall, settlerOf } from "../open-c
 import { dependencyOf } from "../replies/dependencies.ts";
 import { errorReply, UNREACHABLE } from "../replies/refusals.ts";
 import { HANDED_BACK, type Reply, type ReplyTaker } from "../replies/replies.ts";
-import { type CommandCall, needsFollowers } from "../slot-call.ts";
+import type { CommandCall } from "../slot-call.ts";
 import { type Release, releaseReply } from "./blocked.ts";
 import { BlockingWait, UNBLOCK_WAIT_MS } from "./blocking-wait.ts";
 import { noteCall } from "./note-call.ts";
@@ -277,5 +277,9 @@ export class BlockingCall extends OpenCall {
  * A move such as BLMOVE may not, because a repeat could move a second element.
  */
 function mayPopAgain(call: CommandCall): boolean {
-  return !needsFollowers(call) && !call.table.isConsistent && !call.command.traits.includes("unrepeatable");
+  return (
+    !(call.isWrite && call.table.minInSync > 0) &&
+    !call.table.isConsistent &&
+    !call.command.traits.includes("unrepeatable")
+  );
 }

@@ -90,14 +90,31 @@ export class RunReplies implements TurnParticipant {
     }
   }
 
-  #hold({ first, start, lengths }: Stretch, buf: Buffer, { dependencies, gate }: Lapse): void {
-    let at = start;
-    for (const [i, length] of lengths.entries()) {
-      const [one] = dependencies.cut(buf, at, at + length);
-      if (one === undefined) this.#sendAlone(first + i, []);
-      else gate.hold(one.dependency, (error) => this.#sendAlone(first + i, settledForPeer([one.bytes], error)));
-      at += length;
+  /** Sends each run of replies that wait for the same commit as one message, when that commit has come. */
+  #hold({ first, start, end, lengths }: Stretch, buf: Buffer, { dependencies, gate }: Lapse): void {
+    const { link, id, epoch } = this.#address;
+    let at = 0;
+    for (const { bytes, dependency } of dependencies.cut({ buf, start, end }, gate)) {
+      const from = at;
+      for (let sizeBytes = 0; sizeBytes < bytes.length; at++) sizeBytes += lengths[at] as number;
+      const its = lengths.slice(from, at);
+      gate.hold(dependency, (error) => {
+        if (error !== undefined) {
+          const failed = settledForPeer([], error);
+          for (const [i, length] of its.entries()) this.#sendAlone(first + from + i, length > 0 ? failed : []);
+        } else if (bytes.length > LARGE_BYTES) this.#sendAlone(first + from, [bytes]);
+        else
+          link.send("forwardRunReply", id, {
+            first: first + from,
+            epoch,
+            count: its.length,
+            lengths: its,
+            buf: bytes,
+            start: 0,
+          });
+      });
     }
+    for (; at < lengths.length; at++) this.#sendAlone(first + at, []);
   }
 
   #sendAlone(first: number, reply: Reply): void {

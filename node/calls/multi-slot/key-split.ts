@@ -44,12 +44,12 @@ export class KeySplit {
 
   /** Whether the parts should run in the client's lane now. `callCount` is the number of calls whose replies the client is owed. */
   suitsLane(callCount: number): boolean {
-    const { table, argv } = this.#what;
+    const { table, command, argv } = this.#what;
     const { window, isHeldUp } = this.#lane;
     const weightBytes = weigh(argv);
     if (isHeldUp || weightBytes > LARGE_BYTES || !window.admitsSmall(weightBytes)) return false;
-    const needsRoundTrip =
-      callCount > 0 || table.isConsistent || table.minInSync > 0 || this.#parts.some((part) => !this.#isLocal(part));
+    const awaitsCommit = table.isConsistent || (command.isWrite && this.#world.local.isSynchronous(table.id));
+    const needsRoundTrip = callCount > 0 || awaitsCommit || this.#parts.some((part) => !this.#isLocal(part));
     return needsRoundTrip && window.hasRoomBeside(callCount + this.partCount - 1);
   }
 

@@ -43,9 +43,12 @@ export class Parts {
   run(calls: readonly SlotCall[]): readonly Buffer[] | Promise<readonly Buffer[]> {
     this.#outputLimitBytes = this.#world.local.outputLimitBytes;
     const replies = calls.map((call) => this.#call(call));
-    // In a consistent table, never return the replies synchronously. The joined reply could wait for the commit of only one slot,
-    // but the slots may commit independently. So `#settle` waits for each part's commit.
-    const areDone = !calls[0]?.table.isConsistent && replies.every((reply) => reply instanceof Buffer);
+    // The joined reply could wait for the commit of only one slot, but the slots may commit independently.
+    // So if any part may have to wait, `#settle` waits for each part's commit.
+    const { local } = this.#world;
+    const mayWait = ({ table, isIndependent }: SlotCall) =>
+      table.isConsistent || (!isIndependent && local.isSynchronous(table.id));
+    const areDone = replies.every((reply) => reply instanceof Buffer) && !calls.some(mayWait);
     return areDone ? (replies as Buffer[]) : this.#settle(calls, replies);
   }
 

@@ -6,7 +6,7 @@ import { isStoreDamage } from "../../engine/store/store.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 
 /**
- * This error and the next four replace a reply that was withheld (held-replies.ts),
+ * This error and the next four replace a reply that was withheld (reply-gate.ts),
  * when the confirmation that it waited for does not come.
  */
 export const UNCONFIRMED_WRITE =
@@ -15,8 +15,8 @@ export const UNREPLICATED_WRITE =
   "ERR outcome unknown: the command was executed, but fewer followers than minInSyncReplicas have acknowledged it";
 export const STALE_READ = "TRYAGAIN this node's lease expired during the read";
 export const UNCOMMITTED_WRITE =
-  "ERR outcome unknown: the command was executed, but a majority of the replicas has not confirmed it; check the result before you retry";
-export const UNCOMMITTED_READ = "TRYAGAIN a majority of the replicas has not confirmed the read";
+  "ERR outcome unknown: the command was executed, but the slot's replicas have not confirmed it; check the result before you retry";
+export const UNCOMMITTED_READ = "TRYAGAIN the slot's replicas have not confirmed the read";
 
 export const RESTORING = "LOADING this table is being restored from a backup, and opens when the restore has ended";
 export const FILLING =

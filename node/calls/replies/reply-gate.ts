@@ -1,21 +1,31 @@
 /**
- * Decides at the end of a turn what each reply must wait for.
- * In an asynchronous table, a reply waits for the node's lease (held-replies.ts). In a consistent table,
- * it waits until its consensus group has committed everything executed so far (shard/replica/leaderships.ts).
+ * Decides at the end of a turn what each reply must wait for (shard/replica/leaderships.ts).
+ * - In an asynchronous table, a reply waits only for the node's lease (held-replies.ts).
+ * - In a synchronous table, it also waits until everything executed so far in its group is confirmed, unless it is independent.
+ * - In a consistent table, it waits until its consensus group has committed everything executed so far.
  */
 
 import type { TableId } from "../../meta/ids.ts";
 import type { Executors } from "../../shard/executor.ts";
-import type { Leadership } from "../../shard/replica/leaderships.ts";
+import type { Leadership, Verdict } from "../../shard/replica/leaderships.ts";
 import type { Settle, TurnGate } from "../scheduling/turn.ts";
 import { LED_SLOTS } from "../slot-call.ts";
 import type { Tables } from "../tables.ts";
-import { type Dependency, NO_DEPENDENCY, readDependency } from "./dependencies.ts";
+import { type Dependency, isIndependent, isOfWrite, NO_DEPENDENCY, readDependency } from "./dependencies.ts";
 import type { HeldReplies } from "./held-replies.ts";
-import { UNCOMMITTED_READ, UNCOMMITTED_WRITE } from "./refusals.ts";
+import { UNCOMMITTED_READ, UNCOMMITTED_WRITE, UNREPLICATED_WRITE } from "./refusals.ts";
 
-/** What a reply waits for, if anything. `lost` means that this node is no longer the elected leader. */
+/**
+ * What a reply waits for, if anything. `lease` includes the confirmation, if the slot needs one.
+ * `lost` means that this node is no longer the elected leader.
+ */
 type Blocker = Leadership | "lease" | "lost" | undefined;
+
+const WRITE_ERRORS: Record<Verdict, string | undefined> = {
+  kept: undefined,
+  short: UNREPLICATED_WRITE,
+  lost: UNCOMMITTED_WRITE,
+};
 
 export class ReplyGate implements TurnGate {
   readonly #held: HeldReplies;
@@ -34,47 +44,61 @@ export class ReplyGate implements TurnGate {
   endTurn(): boolean {
     const { leaderships, lease } = this.#executors;
     this.#isLeased = this.#held.endTurn();
-    if (!leaderships?.replicaCount) return this.#isLeased;
+    if (!leaderships?.replicaCount) return this.#isLeased && !leaderships?.unsettled.size;
     this.#nowMs = lease.nowMs();
     return false;
   }
 
-  holds(dependency: Dependency): boolean {
-    return this.#findBlocker(dependency) !== undefined;
-  }
-
-  hold(dependency: Dependency, settle: Settle): void {
-    const blocker = this.#findBlocker(dependency);
-    const error = dependency % 2 === 1 ? UNCOMMITTED_WRITE : UNCOMMITTED_READ;
-    if (blocker === undefined) settle(undefined);
-    else if (blocker === "lease") this.#held.holdForLease(dependency, settle);
-    else if (blocker === "lost") settle(error);
-    else blocker.hold((isKept) => settle(isKept ? undefined : error));
-  }
-
-  holdForTable(table: TableId, settle: Settle): void {
-    const unsettled = [...(this.#executors.leaderships?.unsettled ?? [])].filter((one) => one.table === table);
-    let openCount = unsettled.length;
-    let error: string | undefined;
-    if (openCount === 0) settle(undefined);
-    for (const leadership of unsettled) {
-      leadership.hold((isKept) => {
-        if (!isKept) error = UNCOMMITTED_WRITE;
-        if (--openCount === 0) settle(error);
-      });
-    }
-  }
-
-  #findBlocker(dependency: Dependency): Blocker {
-    if (dependency === NO_DEPENDENCY) return undefined;
+  findBlocker(dependency: Dependency): Blocker {
+    if (dependency === NO_DEPENDENCY || (this.#isLeased && isIndependent(dependency))) return undefined;
     const { table, slot } = readDependency(dependency);
     const executor = this.#executors.find(table, slot);
     const isConsistent = executor === undefined ? this.#tables.get(table)?.isConsistent : executor.isConsistent;
-    if (!isConsistent) return this.#isLeased ? undefined : "lease";
+    if (!isConsistent && !this.#isLeased) return "lease";
     // LED_SLOTS marks a command that ran on all slots that this node leads.
     // Its reply need not wait, because the call to each slot has already waited for that slot's commit.
     if (slot === LED_SLOTS) return undefined;
     const leadership = executor?.leadership;
-    return leadership?.isSettled(this.#nowMs) ? undefined : (leadership ?? "lost");
+    if (leadership === undefined) return isConsistent ? "lost" : undefined;
+    return leadership.isSettled(this.#nowMs) ? undefined : leadership;
   }
+
+  hold(dependency: Dependency, settle: Settle): void {
+    const blocker = this.findBlocker(dependency);
+    if (blocker === undefined) settle(undefined);
+    else if (blocker === "lost") settle(errorOf(dependency, "lost"));
+    else if (blocker === "lease") this.#holdForLease(dependency, settle);
+    else blocker.hold((verdict) => settle(errorOf(dependency, verdict)));
+  }
+
+  holdForTable(table: TableId, settle: Settle): void {
+    const unsettled = [...(this.#executors.leaderships?.unsettled ?? [])].filter((one) => one.table === table);
+    const settleOne = joinSettles(unsettled.length, settle);
+    for (const leadership of unsettled)
+      leadership.hold((verdict) => settleOne(verdict === "lost" ? UNCOMMITTED_WRITE : undefined));
+  }
+
+  #holdForLease(dependency: Dependency, settle: Settle): void {
+    const { table, slot } = readDependency(dependency);
+    const leadership = isIndependent(dependency) ? undefined : this.#executors.find(table, slot)?.leadership;
+    const settleOne = joinSettles(leadership === undefined ? 1 : 2, settle);
+    this.#held.holdForLease(dependency, settleOne);
+    leadership?.hold((verdict) => settleOne(errorOf(dependency, verdict)));
+  }
+}
+
+function errorOf(dependency: Dependency, verdict: Verdict): string | undefined {
+  if (isOfWrite(dependency)) return WRITE_ERRORS[verdict];
+  return verdict === "lost" ? UNCOMMITTED_READ : undefined;
+}
+
+/** Returns a callback that must be called `count` times. It then calls `settle` with the first error. */
+function joinSettles(count: number, settle: Settle): Settle {
+  let leftCount = count;
+  let firstError: string | undefined;
+  if (count === 0) settle(undefined);
+  return (error) => {
+    firstError ??= error;
+    if (--leftCount === 0) settle(firstError);
+  };
 }

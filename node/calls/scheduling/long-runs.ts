@@ -166,7 +166,6 @@ export class LongRuns {
     } else if (outcome === "done") {
       this.#shortSinceMs = undefined;
       this.#end(entry);
-      if (run.writtenSlots !== undefined) entry.call.writtenSlots = run.writtenSlots;
       entry.owner.onExecuted(pieces);
       this.#deps.blocked.serve();
     } else if (progress.sizeBytes > this.#deps.memory.maxReplyBytes)

@@ -8,20 +8,19 @@
 import type { TableId } from "../../meta/ids.ts";
 import { ReplyWriter } from "../../resp/reply.ts";
 import type { WorkingMemory } from "../../resp/working-memory.ts";
-import { type Dependency, NO_DEPENDENCY, TurnDependencies } from "../replies/dependencies.ts";
+import { type Blockers, type Dependency, NO_DEPENDENCY, TurnDependencies } from "../replies/dependencies.ts";
 
 /** A callback that is called once for a reply: with undefined if the reply may be sent, or with the error to send instead. */
 export type Settle = (error: string | undefined) => void;
 
 /** Holds replies back while the lease has expired, or while they show uncommitted data (reply-gate.ts). */
-export interface TurnGate {
+export interface TurnGate extends Blockers {
   /**
    * Called at the end of each turn. Returns true if all of the turn's replies may be sent now.
-   * After false, each reply must be checked with `holds`.
+   * After false, each reply must be checked with `findBlocker`.
    */
   endTurn(): boolean;
-  holds(dependency: Dependency): boolean;
-  /** Calls `settle` when a reply with this dependency may be sent or has failed. The call is immediate if `holds` is false. */
+  /** Calls `settle` when a reply with this dependency may be sent or has failed. The call is immediate if it has no blocker. */
   hold(dependency: Dependency, settle: Settle): void;
   /** Calls `settle` once all writes executed in the table so far are committed. For an asynchronous table, calls it at once. */
   holdForTable(table: TableId, settle: Settle): void;
@@ -186,7 +185,7 @@ export class Turn {
   }
 
   /**
-   * Calls `settle` once this turn is in the log and, in a consistent table, committed.
+   * Calls `settle` once this turn is in the log and, unless the table is asynchronous, committed.
    * Used for messages that report the table's changes.
    */
   whenCommitted(table: TableId, settle: Settle): void {

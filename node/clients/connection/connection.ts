@@ -478,6 +478,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
           this.queue.addUnlogged({
             bytes: Buffer.from(reply.buf.subarray(mark, reply.length)),
             dependency: lane.dependency,
+            count: 1,
           });
           reply.rewind(mark);
           start = reply.length;

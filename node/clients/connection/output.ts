@@ -170,8 +170,8 @@ export class Output {
     for (let i = 0; i < this.#usedCount; i += 3) {
       const [start = 0, end = 0, count] = this.#ranges.slice(i, i + 3);
       if (count === LONG || count === PUSHES)
-        ranges.push((long.shift() ?? []).map((bytes) => ({ bytes, dependency: NO_DEPENDENCY })));
-      else ranges.push(lapse.dependencies.cut(buf, start, end));
+        ranges.push((long.shift() ?? []).map((bytes) => ({ bytes, dependency: NO_DEPENDENCY, count: 1 })));
+      else ranges.push(lapse.dependencies.cut({ buf, start, end }, lapse.gate));
     }
     this.#usedCount = 0;
     this.#long.length = 0;

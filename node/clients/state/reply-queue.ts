@@ -26,8 +26,8 @@ export interface ReplyQueueOwner {
    * Returns false and does nothing if that is not possible now.
    */
   takeHead(buf: Buffer, start: number, end: number): boolean;
-  /** Called when `error` replaces a reply that the statistics have already counted, for example because the log write failed. */
-  onRevoked(error: string): void;
+  /** Called when `error` replaces `count` replies that the statistics have already counted, for example because the log write failed. */
+  onRevoked(error: string, count: number): void;
   close(why: string): void;
 }
 
@@ -92,6 +92,10 @@ export class PendingReply implements ReplyTaker {
   }
 }
 
+interface Unlogged extends DependentBytes {
+  readonly place: PendingReply;
+}
+
 export class ReplyQueue {
   /** The total number of replies that have left the queue. */
   leftCount = 0;
@@ -103,7 +107,7 @@ export class ReplyQueue {
   #first = 0;
   #heldBytes = 0;
   /** Replies of this turn that are queued behind a pending reply. `settle` releases them once the turn is logged. */
-  #unlogged: (DependentBytes & { readonly place: PendingReply })[] = [];
+  #unlogged: Unlogged[] = [];
 
   constructor(owner: ReplyQueueOwner) {
     this.#owner = owner;
@@ -162,14 +166,20 @@ export class ReplyQueue {
   }
 
   /** Queues a known reply that may be sent only once this turn is logged. */
-  addUnlogged({ bytes, dependency }: DependentBytes): void {
-    this.#unlogged.push({ place: this.add(), bytes, dependency });
+  addUnlogged({ bytes, dependency, count }: DependentBytes): void {
+    this.#unlogged.push({ place: this.add(), bytes, dependency, count });
     this.#heldBytes += bytes.length;
   }
 
   /** Like `addUnlogged`, but inserts at the front. For replies that were taken back from the output just before sending. */
   putBack(replies: readonly DependentBytes[]): void {
-    const unlogged = replies.map((one) => ({ ...one, place: new PendingReply(this) }));
+    if (replies.length === 0) return;
+    const unlogged = replies.map(({ bytes, dependency, count }) => ({
+      place: new PendingReply(this),
+      bytes,
+      dependency,
+      count,
+    }));
     for (const { bytes } of replies) this.#heldBytes += bytes.length;
     this.#unlogged = [...unlogged, ...this.#unlogged];
     this.#places = [...unlogged.map(({ place }) => place), ...this.#places.slice(this.#first)];
@@ -182,16 +192,16 @@ export class ReplyQueue {
   settle(error: string | undefined, lapse?: Lapse): void {
     const unlogged = this.#unlogged;
     this.#unlogged = [];
-    for (const { place, bytes, dependency } of unlogged) {
-      if (lapse === undefined) this.#settleOne(place, bytes, error);
-      else lapse.gate.hold(dependency, (later) => this.#settleOne(place, bytes, later));
+    for (const one of unlogged) {
+      if (lapse === undefined) this.#settleOne(one, error);
+      else lapse.gate.hold(one.dependency, (later) => this.#settleOne(one, later));
     }
   }
 
-  #settleOne(place: PendingReply, bytes: Buffer, error: string | undefined): void {
+  #settleOne({ place, bytes, count }: Unlogged, error: string | undefined): void {
     this.#heldBytes -= bytes.length;
-    if (error !== undefined) this.#owner.onRevoked(error);
-    place.answer([error === undefined ? bytes : errorReply(error)]);
+    if (error !== undefined) this.#owner.onRevoked(error, count);
+    place.answer(error === undefined ? [bytes] : new Array(count).fill(errorReply(error)));
   }
 
   /**

@@ -1,5 +1,5 @@
 /**
- * Delays the invalidations of a consistent table until their changes are committed. Replies wait for the commit too, and may
+ * Delays the invalidations of a consistent or synchronous table until their changes are committed. Replies wait for the commit too, and may
  * contain the old value. If an invalidation overtook such a reply, the client would keep the old value cached.
  */
 
@@ -14,15 +14,15 @@ interface Batch {
 }
 
 export class UncommittedChanges {
-  readonly #calls: Pick<Calls, "tables" | "turn">;
+  readonly #calls: Pick<Calls, "awaitsCommits" | "turn">;
   readonly #batches = new Map<TableId, Batch>();
 
-  constructor(calls: Pick<Calls, "tables" | "turn">) {
+  constructor(calls: Pick<Calls, "awaitsCommits" | "turn">) {
     this.#calls = calls;
   }
 
   mustWait(table: TableId): boolean {
-    return this.#calls.tables.get(table)?.isConsistent === true;
+    return this.#calls.awaitsCommits(table);
   }
 
   /**

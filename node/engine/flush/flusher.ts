@@ -291,7 +291,7 @@ export class Flusher {
   }
 
   /**
-   * Flushes all current changes of the slot. In a consistent table, it first waits until they are committed.
+   * Flushes all current changes of the slot. In a consistent or synchronous table, it first waits until they are committed.
    * Rejects with StoreFull if the disk is full, or with NotCommitted if that wait times out.
    */
   async flush(space: SlotSpace): Promise<void> {
@@ -353,7 +353,7 @@ export class Flusher {
     let left = await this.#flushEach(spaces, held);
     for (let ms = 0; left.length > 0 && !this.#isStopped; ms += COMMIT_WAIT.pollMs) {
       if (ms >= COMMIT_WAIT.limitMs) {
-        throw new OperatingError("NotCommitted", "a majority of a consistent table's replicas lacks its last writes");
+        throw new OperatingError("NotCommitted", "the slot's other replicas have not confirmed its last writes");
       }
       await delay(this.#deps.clock, COMMIT_WAIT.pollMs);
       left = await this.#flushEach(

@@ -59,6 +59,7 @@ import { RecordBuffers } from "./record-buffers.ts";
 import { scanKeyspace } from "./record-scan.ts";
 import { ScanOrder } from "./scan-order.ts";
 import type { SlotChanges, TransactionDeps } from "./transaction-deps.ts";
+import type { UnconfirmedWrites } from "./unconfirmed-writes.ts";
 
 const EMPTY = Buffer.alloc(0);
 /** The `#lastRef` of a lookup that has skipped the stored record, for a blind write. */
@@ -245,7 +246,8 @@ export class OverlayTransaction implements Transaction {
       space.nextTreeId = this.#nextTreeId;
       space.databases = this.#databases.map;
       if ((this.#databases.flushed | this.#databases.swapped) !== 0) space.remappedIndex = space.appliedIndex + 1;
-      const { deadBytes } = space;
+      const { deadBytes, unconfirmed } = space;
+      if (unconfirmed !== undefined) this.#noteChanges(unconfirmed);
       if (deadBytes !== undefined && this.#discarded.length > 0) this.#noteDropped(deadBytes);
       this.#commit.writeTo(space);
       space.keyCount += this.#countDelta;
@@ -256,6 +258,15 @@ export class OverlayTransaction implements Transaction {
     if (abandoned !== undefined) this.#cache.dropListed(abandoned);
     this.#end(space);
     return hadWrites;
+  }
+
+  #noteChanges(unconfirmed: UnconfirmedWrites): void {
+    const { isEmptied, flushed, swapped } = this.#databases;
+    if (isEmptied || (flushed | swapped) !== 0) unconfirmed.noteReplaced();
+    for (let i = 0; i < this.#overlay.count; i++) {
+      const { state, pageFlag, hash } = this.#overlay.at(i);
+      if (pageFlag === 0 && (state === OVERLAY_WRITTEN || state === OVERLAY_DELETED)) unconfirmed.noteWritten(hash);
+    }
   }
 
   /** Reports the discarded trees to `deadBytes`. Their sizes come from their records' values before the transaction. */
@@ -335,12 +346,13 @@ export class OverlayTransaction implements Transaction {
   readRecord(buf: Buffer, start: number, end: number, out: View): boolean {
     const { salt } = this.#databases;
     const hash = (hash32(this.hashKey, buf, start, end) ^ salt) >>> 0;
+    const space = this.activeSpace();
+    space.unconfirmed?.noteRead(hash);
     if (this.#overlay.count !== 0) {
       const entry = this.#overlay.findRecord(hash, buf, start, end);
       if (entry !== undefined) return entry.viewPresent(out);
     }
     if (this.#databases.isEmptied) return false;
-    const space = this.activeSpace();
     let ref = this.#cache.index.find(space.generation, hash, buf, start, end);
     if (ref !== 0 || !this.#cache.mayBeStored(space, hash)) this.hitCount++;
     else if (out.need === "nothing" && this.#reads.maySkip(space, this.database, hash)) ref = UNREAD;

@@ -4,7 +4,7 @@
  * Invariants
  * 1. Only a serving leader answers. It holds the lease, so its log has every acknowledged write of the slot.
  * 2. All positions are read without yielding, so they include either all entries of a transaction or none.
- * 3. A consistent table reports only committed positions, so a newly elected leader cannot discard the entries.
+ * 3. A consistent or synchronous table reports only committed positions, so a new leader cannot discard the entries.
  */
 
 import type { AnswerOf } from "../../meta/api/insight-relay.ts";
@@ -17,7 +17,7 @@ export function listLogEnds(replicas: Iterable<ReplicaLog>, tables: readonly Tab
   const slots: AnswerOf<"positions">["slots"] = [];
   for (const log of replicas) {
     if (!wanted.has(log.table) || !log.isServing) continue;
-    const index = Math.min(log.commitIndex, log.last.index);
+    const index = Math.min(log.finalIndex, log.last.index);
     const term = log.termAt(index);
     if (term !== undefined) slots.push([log.table, log.slot, term, index, Math.floor(log.nowMs)]);
   }

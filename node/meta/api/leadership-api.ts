@@ -4,7 +4,14 @@
 
 import { z } from "zod";
 import { runningCommandSchema } from "../reports/node-busy.ts";
-import { clusterIdSchema, countSchema, nodeIdSchema, replicaIdSchema, startIdSchema, tableIdSchema } from "../schemas.ts";
+import {
+  clusterIdSchema,
+  countSchema,
+  nodeIdSchema,
+  replicaIdSchema,
+  startIdSchema,
+  tableIdSchema,
+} from "../schemas.ts";
 import { warmingProgressSchema } from "./warming-api.ts";
 
 const callerSchema = { nodeId: nodeIdSchema, startId: startIdSchema };

@@ -386,6 +386,8 @@ export const tableSpecSchema = z.object({
   consistency: consistencySchema,
   clientRouting: clientRoutingSchema,
   passwordHashes: passwordHashesSchema,
+  /** Whether replies wait for the leader's sync and the in-sync followers. From level 8 on, they do unless this says otherwise. */
+  replication: z.enum(["Synchronous", "Asynchronous"]).optional(),
   /** How many followers must have a write before it is acknowledged. The default is 0. */
   minInSyncReplicas: minInSyncSchema.optional(),
   /** `leaders` defaults to Spread, and `placement` to all nodes. */

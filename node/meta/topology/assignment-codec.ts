@@ -150,7 +150,8 @@ function openValue(value: Buffer, where: string, flags: number): ByteReader {
   const crcAt = value.length - 4;
   if (value.length < 8) throw fault(`${value.length} bytes are too few`);
   const [version = 0] = value;
-  if (version < 1 || version > VERSION) throw fault(`version ${version} is not known, this program knows 1 to ${VERSION}`);
+  if (version < 1 || version > VERSION)
+    throw fault(`version ${version} is not known, this program knows 1 to ${VERSION}`);
   if (crc32(value, 0, crcAt) !== value.readUInt32BE(crcAt)) throw fault("wrong checksum");
   if (value[1] !== flags) throw fault(`flags ${value[1]} are not known`);
   reader.reset(value, 2, crcAt);

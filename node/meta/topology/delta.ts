@@ -8,7 +8,7 @@
 import { z } from "zod";
 import { type Decoded, decodeWith } from "../../base/decode.ts";
 import { isSameData } from "../../base/plain-data.ts";
-import type { NodeId, TableId } from "../ids.ts";
+import type { TableId } from "../ids.ts";
 import {
   clusterIdSchema,
   copyLimitsSchema,

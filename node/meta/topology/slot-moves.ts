@@ -21,3 +21,10 @@ export function joiningOf({ move, replicas }: SlotAssignment): ReplicaId | undef
 export function uncountedOf(slot: SlotAssignment): ReplicaId | undefined {
   return joiningOf(slot) ?? slot.move?.from;
 }
+
+/** Returns the replica that the slot's move removes, unless its replacement has yet to become a member of the in-sync set. */
+export function leavingOf({ move, replicas }: SlotAssignment): ReplicaId | undefined {
+  return move?.to === undefined || replicas.some(({ id, isSetMember }) => id === move.to && isSetMember)
+    ? move?.from
+    : undefined;
+}

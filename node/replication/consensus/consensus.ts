@@ -25,6 +25,7 @@ import type {
   VoteAnswer,
   VoteAsk,
 } from "../../wire/replication/consensus.ts";
+import { BlockedPeers } from "../blocked-peers.ts";
 import { type Channel, slotKey } from "../channel.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
 import type { ApplyCalls } from "../leadership/apply-calls.ts";
@@ -32,7 +33,6 @@ import type { ManagerPort } from "../manager-port.ts";
 import type { FollowingStatus, ReplicationFollower } from "../streams/follower.ts";
 import type { ReplicationLeader } from "../streams/leader.ts";
 import { Abstentions } from "./abstentions.ts";
-import { BlockedPeers } from "./blocked-peers.ts";
 import { CommitNotices } from "./commit-notices.ts";
 import { type GroupName, groupOf } from "./core/electorate.ts";
 import type { ElectedTopology } from "./elected-topology.ts";

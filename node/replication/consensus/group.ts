@@ -373,9 +373,10 @@ export class Group {
    * Such a node votes only for itself in the table's first election.
    * Another candidate would take its vote as proof that no acknowledged write is missing (core/ballot.ts).
    */
-  #isSuspectFormerLeader({ leader, term, minInSync }: Electorate): boolean {
+  #isSuspectFormerLeader({ leader, term, minInSync, setMembers }: Electorate): boolean {
     const { self, syncMark } = this.#world;
-    return minInSync > 0 && leader === self && syncMark?.isSuspect === true && this.#first.last.term < term;
+    const hasPromised = minInSync > 0 || setMembers.length > 0;
+    return hasPromised && leader === self && syncMark?.isSuspect === true && this.#first.last.term < term;
   }
 
   /**

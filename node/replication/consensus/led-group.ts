@@ -15,17 +15,15 @@ import { DurationHistogram } from "../../base/durations.ts";
 import type { GroupLink } from "../../binlog/group-link.ts";
 import type { ReplicaId, TableId } from "../../meta/ids.ts";
 import { GRANT_MS, RENEW_MS } from "../../meta/lease-rules.ts";
-import type { Leadership } from "../../shard/replica/leaderships.ts";
+import type { Leadership, SettleHeld } from "../../shard/replica/leaderships.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
+import { CommitQueue, MAX_UNCOMMITTED_BYTES } from "../core/commit-queue.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
 import type { Follower } from "../streams/leader.ts";
-import { CommitQueue } from "./core/commit-queue.ts";
 import type { Electorate, Voter } from "./core/electorate.ts";
 import type { GroupWorld } from "./group-world.ts";
 import type { Grant } from "./stream-grants.ts";
 
-/** No command runs while this many bytes are uncommitted. */
-const MAX_UNCOMMITTED_BYTES = 16 * 1024 * 1024;
 /**
  * How long replies wait for a commit while the voters still answer: `limitMs`,
  * plus 1 ms for every `bytesPerMs` uncommitted bytes.
@@ -156,8 +154,8 @@ export class LedGroup implements Leadership {
     return this.queue.isEmpty && this.#isGranted(nowMs);
   }
 
-  hold(settle: (isKept: boolean) => void): void {
-    if (this.#isEnded || this.#isStalled) settle(false);
+  hold(settle: SettleHeld): void {
+    if (this.#isEnded || this.#isStalled) settle("lost");
     else {
       this.queue.wait(settle);
       if (!this.queue.isCommitted) return;
@@ -212,7 +210,7 @@ export class LedGroup implements Leadership {
       "no grant lasts longer than GRANT_MS",
     );
     assert(nowMs < this.#grantedUntilMs, "a reply leaves only while a majority's grants last");
-    queue.releaseReady();
+    queue.releaseReady("kept");
     if (queue.isEmpty) host.leaderships.unsettled.delete(this);
     if (this.#wasRefusing && this.mayServe(nowMs)) {
       this.#wasRefusing = false;
@@ -238,7 +236,7 @@ export class LedGroup implements Leadership {
     else if (++this.#ungrantedRounds * RENEW_MS >= detectionMs) this.#onOver("no majority of the voters answers");
     if (!queue.isCommitted && ++this.#waitedRounds * RENEW_MS >= STALL.limitMs + queue.sizeBytes / STALL.bytesPerMs) {
       this.#isStalled = true;
-      queue.settleAll(false);
+      queue.settleAll("lost");
     }
     if (this.#wasRefusing || this.#ungrantedRounds > 0) this.advance();
     if (this.isOpen && !this.isEstablished && !this.#isEnded) this.#checkEstablished();
@@ -269,7 +267,7 @@ export class LedGroup implements Leadership {
     // to learn that their commit failed.
     void nextTurn().then(() => host.leaderships.unsettled.delete(this));
     ungranted.delete(this);
-    this.queue.settleAll(isKept);
+    this.queue.settleAll(isKept ? "kept" : "lost");
   }
 
   readonly #nowMs = (): number => this.#world.clock.monotonicMs();

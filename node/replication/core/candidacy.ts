@@ -10,6 +10,9 @@
  * 4. With `minInSyncReplicas` = w, every acknowledged write is on w + 1 replicas.
  *    So the candidate may lack the answers of at most w.
  *    A suspect replica may have lost such writes, so it counts as not having answered. That includes the candidate itself.
+ * 5. If the slot's in-sync set has members, these rules replace 1 and 4:
+ *    - A member that is not suspect has every acknowledged write. It needs no answers, and only ever extends its log.
+ *    - Any other candidate must hear such a member, or all members. Only a member's log may replace a part of its own.
  */
 
 import type { NodeId } from "../../meta/ids.ts";
@@ -32,6 +35,7 @@ export interface OtherReplica {
   readonly isLearner: boolean;
   /** Whether the replica is the target of a move, and no reply has relied on its acknowledgement yet. */
   readonly isJoining?: boolean;
+  readonly isSetMember?: boolean;
 }
 
 export interface CandidateView {
@@ -51,6 +55,7 @@ export interface CandidateView {
   readonly minInSync: number;
   /** Whether the candidate's own log may have lost acknowledged writes in a power cut (replicas/suspect-replicas.ts). */
   readonly isSuspect?: boolean;
+  readonly isSetMember?: boolean;
 }
 
 export type CandidateStep =
@@ -76,8 +81,8 @@ export function decideCandidacy(view: CandidateView): CandidateStep {
     if (!others.every(({ standing }) => hasLog(standing) || standing?.kind === "copying")) return WAIT;
   } else if (others.some(({ standing, isAwaited }) => isAwaited && !isFinal(standing))) return WAIT;
   if (!hasHeardEnough(view)) return WAIT;
-  const best = findMore(view);
-  if (best !== undefined && best.last.term >= term) return { kind: "yield" };
+  if ((findMore(view, () => true)?.last.term ?? 0) >= term) return { kind: "yield" };
+  const best = findMore(view, (other, last) => mayFetch(view, other, last));
   if (best !== undefined) return { kind: "fetch", node: best.node };
   return seenTerm >= term ? { kind: "yield" } : { kind: "lead" };
 }
@@ -87,7 +92,33 @@ export function highestTermOf(seenTerm: number, others: readonly Pick<OtherRepli
   return Math.max(seenTerm, ...others.map(({ standing }) => lastSeenTerm(standing)));
 }
 
+/** Whether the candidate is known to have every acknowledged write. */
+export function isComplete({ isSetMember, isSuspect }: Pick<CandidateView, "isSetMember" | "isSuspect">): boolean {
+  return isSetMember === true && !isSuspect;
+}
+
+function hasSet({ isSetMember, others }: CandidateView): boolean {
+  return isSetMember === true || others.some((other) => other.isSetMember);
+}
+
+function hasHeardSet(view: CandidateView): boolean {
+  const members = view.others.filter(({ isSetMember }) => isSetMember);
+  // A term opens with an entry, so a member whose log is empty proves nothing.
+  const isWhole = ({ standing }: OtherReplica) => standing?.kind === "standing" && standing.last.index > 0;
+  const isHeard = ({ standing }: OtherReplica) => hasLog(standing) || standing?.kind === "absent";
+  return isComplete(view) || members.some(isWhole) || members.every(isHeard);
+}
+
+/**
+ * Whether the candidate may fetch from `other`, whose log ends at `last`. A log of the same term only extends the candidate's.
+ * One of a later term may make it cut a slot's entries, and so a part of a transaction.
+ */
+function mayFetch(view: CandidateView, other: OtherReplica, last: LogPosition): boolean {
+  return !hasSet(view) || last.term === view.last.term || (other.isSetMember === true && !isComplete(view));
+}
+
 function hasHeardEnough(view: CandidateView): boolean {
+  if (hasSet(view)) return hasHeardSet(view);
   const { minInSync } = view;
   const others = view.others.filter(({ isJoining }) => !isJoining);
   if (minInSync === 0 || others.every(({ standing }) => isFinal(standing))) return true;
@@ -119,10 +150,15 @@ function isFinal(standing: Standing | undefined): boolean {
   return standing !== undefined && standing.kind !== "leading";
 }
 
-function findMore({ last, others }: CandidateView): { node: NodeId; last: LogPosition } | undefined {
+function findMore(
+  { last, others }: CandidateView,
+  accepts: (other: OtherReplica, last: LogPosition) => boolean,
+): { node: NodeId; last: LogPosition } | undefined {
   let best: { node: NodeId; last: LogPosition } | undefined;
-  for (const { node, standing, isGivenUp } of others) {
+  for (const other of others) {
+    const { node, standing, isGivenUp } = other;
     if (isGivenUp || standing === undefined || !hasLog(standing) || standing.last.index === 0) continue;
+    if (!accepts(other, standing.last)) continue;
     if (isMore(standing.last, best?.last ?? last)) best = { node, last: standing.last };
   }
   return best;

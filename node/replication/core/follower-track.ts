@@ -44,6 +44,8 @@ export class FollowerTrack {
   isAwaited = false;
   /** The window of the follower's link. It replaces the stream's own window while it is larger. */
   linkWindowBytes = 0;
+  /** How many streams in a row have ended with entries sent, and none of them acknowledged. */
+  fruitlessCount = 0;
   /** The index of the snapshot that the follower is receiving or catching up from. 0 if there is none. */
   #copyIndex = 0;
   #inFlight: Sent[] = [];
@@ -88,6 +90,7 @@ export class FollowerTrack {
 
   /** Switches to a mode in which no entries are streamed. */
   become(mode: "disconnected" | "probing" | "copying"): void {
+    if (this.mode === "streaming" && this.sentIndex > this.appendedIndex) this.fruitlessCount++;
     this.mode = mode;
     if (mode === "copying" || this.hasCaughtUp) this.#copyIndex = 0;
     this.hasCaughtUp = false;
@@ -117,6 +120,7 @@ export class FollowerTrack {
    */
   acknowledged(appendedIndex: number, durableIndex: number, leaderLastIndex: number): boolean {
     if (appendedIndex > this.sentIndex || durableIndex > appendedIndex) return false;
+    if (appendedIndex > this.appendedIndex) this.fruitlessCount = 0;
     this.appendedIndex = Math.max(this.appendedIndex, appendedIndex);
     this.durableIndex = Math.max(this.durableIndex, durableIndex);
     while (this.#inFlight[0] !== undefined && this.#inFlight[0].lastIndex <= appendedIndex) {

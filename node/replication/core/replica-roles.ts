@@ -11,8 +11,9 @@
 
 import type { NodeId, ReplicaId, TableId } from "../../meta/ids.ts";
 import { isInGap } from "../../meta/topology/gaps.ts";
-import { joiningOf } from "../../meta/topology/slot-moves.ts";
-import type { Replica, Topology } from "../../meta/topology/topology.ts";
+import { hasSetMembers, isMarked } from "../../meta/topology/in-sync-set.ts";
+import { joiningOf, leavingOf } from "../../meta/topology/slot-moves.ts";
+import type { Replica, Synchrony, Topology } from "../../meta/topology/topology.ts";
 
 /** A replica that the topology places on this node. */
 export interface WantedReplica {
@@ -28,8 +29,20 @@ export interface WantedReplica {
   readonly successor: Replica | undefined;
   /** The target replica of the slot's move, while it is still a learner (meta/topology/slot-moves.ts). */
   readonly joining?: ReplicaId | undefined;
-  /** The table's `minInSyncReplicas`, or 0 if an administrator has accepted data loss in this slot. */
-  readonly minInSync: number;
+  /** The replica that the slot's move removes, once its replacement is a member of the in-sync set. */
+  readonly leaving?: ReplicaId | undefined;
+  /** The table's `minInSyncReplicas`, or 0. */
+  readonly minInSyncReplicas: number;
+  /** Whether a user has accepted data loss in this slot. */
+  readonly acceptsLoss: boolean;
+  readonly synchrony: Synchrony | undefined;
+  /** Whether the slot's in-sync set has members, and whether this replica is one. */
+  readonly hasSetMembers: boolean;
+  readonly isSetMember: boolean;
+  /** Whether the leader's replies wait for its sync and its followers (in-sync/). */
+  readonly isConfirming: boolean;
+  /** Whether the table has `leaders: Together`. */
+  readonly isTogether: boolean;
   /** Set if elections decide the replica's role (consensus/). A plan then only creates and drops the replica. */
   readonly isConsistent?: true;
 }
@@ -73,10 +86,12 @@ export interface RolePlan {
 export function wantedReplicas(topology: Topology, self: NodeId): WantedReplica[] {
   const wanted: WantedReplica[] = [];
   for (const [table, slots] of topology.assignments) {
+    const { minInSyncReplicas = 0, synchrony, standby, leaders } = topology.tables.get(table) ?? {};
     for (let slot = 0; slot < slots.length; slot++) {
       const assignment = slots[slot];
       const own = assignment?.replicas.find(({ node }) => node === self);
       if (assignment === undefined || own === undefined) continue;
+      const hasMarks = assignment.replicas.some(isMarked);
       wanted.push({
         table,
         slot,
@@ -86,7 +101,15 @@ export function wantedReplicas(topology: Topology, self: NodeId): WantedReplica[
         others: assignment.replicas.filter((other) => other !== own),
         successor: assignment.replicas.find((other) => other !== own && other.id === assignment.successor),
         joining: joiningOf(assignment),
-        minInSync: assignment.acceptsLoss ? 0 : (topology.tables.get(table)?.minInSyncReplicas ?? 0),
+        leaving: leavingOf(assignment),
+        minInSyncReplicas,
+        acceptsLoss: assignment.acceptsLoss === true,
+        synchrony,
+        hasSetMembers: hasSetMembers(assignment),
+        isSetMember: own.isSetMember === true,
+        // A standby's replicator waits for the followers by itself.
+        isConfirming: standby === undefined && (synchrony !== undefined || hasMarks || minInSyncReplicas > 0),
+        isTogether: leaders === "Together",
         ...(assignment.consensus !== undefined && { isConsistent: true }),
       });
     }

@@ -7,6 +7,7 @@
  * 1. A candidate follows only the replica that it fetches from.
  * 2. If a manager assigned the term, a candidate waits at most WAIT_MS for an unreachable replica, so that one node cannot keep
  *    the slot down. Entries that only that replica had are lost. Its node saves them as lost writes when it returns.
+ *    A candidate waits on if those entries may include writes that its table has promised to keep.
  * 3. If no manager assigned the term, a candidate leads only after every other replica has durably promised the term.
  */
 
@@ -19,7 +20,7 @@ import type { NodeId, ReplicaId } from "../../meta/ids.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type { AskedSlot, Standing } from "../../wire/replication/positions.ts";
 import { slotKey } from "../channel.ts";
-import { decideCandidacy, highestTermOf } from "../core/candidacy.ts";
+import { decideCandidacy, highestTermOf, isComplete } from "../core/candidacy.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
 import type { ReplicationFollower } from "../streams/follower.ts";
 import type { PositionClient } from "./position-client.ts";
@@ -31,7 +32,8 @@ export interface CandidaciesDeps {
   readonly follower: ReplicationFollower;
   /** Whether a node is known to be down. Candidates do not wait for such a node. */
   readonly hasLeft: (node: NodeId) => boolean;
-  readonly isSuspect: (replica: ReplicaId) => boolean;
+  /** Whether the candidate's log may have lost acknowledged writes. */
+  readonly isSuspect: (wanted: WantedReplica, log: ReplicaLog) => boolean;
   /** Called when at least one candidate has become ready to lead. `termOf` returns a term for each that is ready. */
   readonly onMayLead: () => void;
 }
@@ -62,6 +64,7 @@ interface Other {
   readonly node: NodeId;
   readonly isLearner: boolean;
   readonly isJoining: boolean;
+  readonly isSetMember: boolean;
   standing: Standing | undefined;
   /**
    * The term and the monotonic time of the last request to this replica.
@@ -194,7 +197,8 @@ export class Candidacies {
     return {
       ...request,
       term: needsAll ? Math.max(log.term, wanted.term) + 1 : wanted.term,
-      others: wanted.others.map(({ id, node, isLearner = false }) => ({
+      others: wanted.others.map(({ id, node, isLearner = false, isSetMember = false }) => ({
+        isSetMember,
         isJoining: id === wanted.joining,
         node,
         isLearner,
@@ -246,7 +250,7 @@ export class Candidacies {
   #decide(candidate: Candidate): void {
     if (candidate.isGone || candidate.state !== "asking") return;
     const { clock, positions } = this.#deps;
-    const { log, term, needsAll } = candidate;
+    const { wanted, log, term, needsAll } = candidate;
     const nowMs = clock.monotonicMs();
     if (needsAll && nowMs < this.#startedMs + MANAGER_WAIT_MS) return;
     for (const other of candidate.others) this.#ask(candidate, other, nowMs);
@@ -255,14 +259,16 @@ export class Candidacies {
       needsAll,
       seenTerm: log.term,
       last: log.last,
-      minInSync: candidate.wanted.minInSync,
-      isSuspect: this.#deps.isSuspect(log.replica),
+      minInSync: minInSyncOf(wanted),
+      isSuspect: this.#deps.isSuspect(wanted, log),
+      isSetMember: wanted.isSetMember,
       others: candidate.others.map((other) => ({
         node: other.node,
         standing: other.standing,
         isGivenUp: other.isGivenUp,
         isLearner: other.isLearner,
         isJoining: other.isJoining,
+        isSetMember: other.isSetMember,
         isAwaited:
           !this.#deps.hasLeft(other.node) &&
           nowMs < (positions.isLinked(other.node) ? candidate.untilMs : candidate.unlinkedUntilMs),
@@ -351,10 +357,10 @@ export class Candidacies {
         { table, slot, node: fetch.other.node },
         "could not fetch missing entries from another replica",
       );
-      fetch.other.isGivenUp = !needsAll && candidate.wanted.minInSync === 0;
-      // With `minInSyncReplicas`, the unfetched entries may be acknowledged writes.
+      const isNeeded = this.#mayHaveKeptWrites(candidate, fetch.other);
+      fetch.other.isGivenUp = !isNeeded && (!needsAll || candidate.wanted.hasSetMembers);
       // Discard the source's answer, so that it is asked again and counts as missing meanwhile.
-      if (candidate.wanted.minInSync > 0) Object.assign(fetch.other, { standing: undefined, askedTerm: 0 });
+      if (isNeeded) Object.assign(fetch.other, { standing: undefined, askedTerm: 0 });
     } else fetch.other.standing = afterFetch(fetch.other.standing, log.last);
     this.#occupy(candidate, async () => {
       await this.#deps.follower.unfollow(log.table, log.slot);
@@ -363,6 +369,12 @@ export class Candidacies {
       this.#decide(candidate);
       this.#notify();
     });
+  }
+
+  /** Whether the entries that only `other` has may include writes that the table has promised to keep. */
+  #mayHaveKeptWrites({ wanted, log }: Candidate, other: Other): boolean {
+    if (!wanted.hasSetMembers) return minInSyncOf(wanted) > 0;
+    return other.isSetMember && !isComplete({ ...wanted, isSuspect: this.#deps.isSuspect(wanted, log) });
   }
 
   #promiseItself(candidate: Candidate): void {
@@ -469,9 +481,16 @@ function sourceOf({ log, fetch }: Candidate): string {
 
 function isSameRequest(a: CandidacyRequest, b: CandidacyRequest): boolean {
   if (a.log !== b.log || a.needsAll !== b.needsAll || a.wanted.replica !== b.wanted.replica) return false;
-  if (a.wanted.minInSync !== b.wanted.minInSync) return false;
+  if (minInSyncOf(a.wanted) !== minInSyncOf(b.wanted) || a.wanted.isSetMember !== b.wanted.isSetMember) return false;
   // Compare the terms only if a manager assigned them. With `needsAll`, the candidate chooses its own term.
   if (!a.needsAll && a.wanted.term !== b.wanted.term) return false;
-  const others = new Set(a.wanted.others.map(({ id }) => id));
-  return others.size === b.wanted.others.length && b.wanted.others.every(({ id }) => others.has(id));
+  const isMember = new Map(a.wanted.others.map(({ id, isSetMember = false }) => [id, isSetMember]));
+  const { others } = b.wanted;
+  return (
+    isMember.size === others.length && others.every(({ id, isSetMember = false }) => isMember.get(id) === isSetMember)
+  );
+}
+
+function minInSyncOf({ acceptsLoss, minInSyncReplicas }: WantedReplica): number {
+  return acceptsLoss ? 0 : minInSyncReplicas;
 }

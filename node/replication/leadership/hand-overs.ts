@@ -10,6 +10,7 @@
  * 2. A fence ends by itself at a deadline. After a step-down, the slot has no leader until it gets a new term.
  * 3. A fence begins only right after the manager has answered. So no leader steps down while no manager could assign that term.
  * 4. In a `Together` table, all slots that have a successor step down in one turn, or none does.
+ * 5. In a synchronous table, a leader steps down only when all entries of the slot are confirmed.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -20,6 +21,7 @@ import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { FitnessReports } from "../../meta/reports/fitness.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
+import type { SyncLeaders } from "../in-sync/sync-leaders.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import type { ReplicaFinder } from "../shown-replicas.ts";
 import type { ReplicationFollower } from "../streams/follower.ts";
@@ -34,6 +36,7 @@ export interface HandOversDeps {
   readonly host: ReplicaFinder;
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
+  readonly syncLeaders: Pick<SyncLeaders, "isConfirmed" | "onConfirmed">;
   readonly applies: ApplyCalls;
   readonly grants: Pick<LeaseRenewer, "askManager">;
   readonly manager: ManagerPort;
@@ -175,17 +178,21 @@ export class HandOvers {
   }
 
   /**
-   * Waits until the successor and enough followers have acknowledged each slot's current last entry.
+   * Waits until the successor has acknowledged each slot's current last entry, and no reply waits for that entry any more.
    * Returns the slots for which that happened within `timeoutMs`.
    */
   async #acknowledged(slots: readonly Handed[], timeoutMs: number): Promise<readonly Handed[]> {
-    const { leader, clock } = this.#deps;
+    const { leader, syncLeaders, clock } = this.#deps;
     const targets = slots.map((one) => ({ ...one, index: Math.max(one.log.applied.index, one.log.appendedIndex) }));
     const hasAll = (target: (typeof targets)[number]) =>
-      leader.countFollowersAt(target, target.successor?.id) === 1 &&
-      (leader.countFollowersAt(target) ?? 0) >=
-        Math.min(target.minInSync, leader.countFollowersAt({ ...target, index: 0 }) ?? 0);
-    await waitForProgress(() => targets.every(hasAll), { timeoutMs }, { source: leader, clock });
+      leader.countFollowersAt(target, target.successor?.id) === 1 && syncLeaders.isConfirmed(target);
+    const onProgress = (changed: () => void) => {
+      const subscriptions = [leader.onProgress(changed), syncLeaders.onConfirmed(changed)];
+      return () => {
+        for (const forget of subscriptions) forget();
+      };
+    };
+    await waitForProgress(() => targets.every(hasAll), { timeoutMs }, { source: { onProgress }, clock });
     return this.#wholeTables(targets.filter(hasAll));
   }
 

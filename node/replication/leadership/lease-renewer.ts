@@ -25,7 +25,7 @@ import type { TopologySource } from "../../meta/topology/source.ts";
 import type { Topology } from "../../meta/topology/topology.ts";
 import type { Lease } from "../../shard/replica/lease.ts";
 import type { BehindStream, HeartbeatReply } from "../../wire/heartbeat.ts";
-import type { Channel } from "../channel.ts";
+import { type Channel, FLOWING_BYTES } from "../channel.ts";
 import { FULL_RATE_NODES, IDLE_ROUNDS, IdleSchedule } from "../core/idle-links.ts";
 import { type HeartbeatAnswer, NO_ANSWER } from "../core/leader-end.ts";
 import { grantedByPeersUntilMs } from "../core/lease.ts";
@@ -77,12 +77,6 @@ const FULL_RATE_ROUNDS = 20;
  * Waiting for the next regular report would start the probe too late for it to time out within the detection time.
  */
 const QUIET_ROUNDS = GRANT_MS / RENEW_MS + 1;
-
-/**
- * A link that has carried this much in one round is not silent, although its heartbeats are late. They wait behind its window,
- * which can take seconds if a fast link has suddenly become narrow.
- */
-const FLOWING_BYTES = 4096;
 
 interface Peer {
   readonly schedule: IdleSchedule;

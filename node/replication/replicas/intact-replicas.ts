@@ -8,6 +8,8 @@
  * - The replica begins to receive a snapshot.
  * - In a `Together` table, one local slot may have missed its part of a transaction (streams/group-gate.ts).
  *
+ * In a synchronous table, only the third event matters. The in-sync set proves the rest.
+ *
  * Invariant: the first and the third event mark the log as suspect on disk (binlog/sync-mark.ts),
  * so they are remembered after a restart.
  */
@@ -91,6 +93,7 @@ export class IntactReplicas {
     if (this.#unsubscribe === undefined || !this.#tables?.values().some((table) => table.minInSyncReplicas)) return [];
     const isListed = (log: ReplicaLog) =>
       this.#isRelevant(log) &&
+      !log.hasSetMembers &&
       follower.streamOf(log.table, log.slot)?.state === "disconnected" &&
       !this.#doubted.has(log) &&
       !follower.gate.isTorn(log);
@@ -98,7 +101,8 @@ export class IntactReplicas {
   }
 
   #isRelevant({ table, replica }: ReplicaLog): boolean {
-    return replica !== 0 && countAwaitedFollowers(this.#tables?.get(table)) > 0;
+    const settings = this.#tables?.get(table);
+    return replica !== 0 && (settings?.synchrony !== undefined || countAwaitedFollowers(settings) > 0);
   }
 
   #compareTables(): void {

@@ -36,6 +36,7 @@ import {
   type WantedReplica,
   wantedReplicas,
 } from "../core/replica-roles.ts";
+import type { SyncLeaders } from "../in-sync/sync-leaders.ts";
 import type { Candidacies, CandidacyRequest } from "../leadership/candidacies.ts";
 import type { ArchiveEnds } from "../stop/archive-ends.ts";
 import type { ReplicationFollower } from "../streams/follower.ts";
@@ -49,6 +50,7 @@ export interface ReplicaRolesDeps {
   readonly leader: ReplicationLeader;
   readonly follower: ReplicationFollower;
   readonly candidacies: Candidacies;
+  readonly syncLeaders: Pick<SyncLeaders, "lead" | "retain">;
   /** Decides the roles of consistent tables' replicas. It may be omitted if there can be no consistent tables. */
   readonly consensus?: Pick<Consensus, "isInUse" | "release" | "adopt">;
   /** Saves the lost writes of removed replicas. If omitted, such replicas are dropped without that check. */
@@ -137,7 +139,7 @@ export class ReplicaRoles {
   }
 
   async #carryOut(): Promise<void> {
-    const { source, host, self, candidacies, consensus } = this.#deps;
+    const { source, host, self, candidacies, consensus, syncLeaders } = this.#deps;
     const topology = source.current();
     if (topology === undefined) return;
     host.openKnown();
@@ -145,6 +147,7 @@ export class ReplicaRoles {
     const displaced = displacedIds(topology);
     const placed = wantedReplicas(topology, self).map((replica) => {
       const log = host.find(replica.table, replica.slot);
+      if (log?.replica === replica.replica) log.hasSetMembers = replica.hasSetMembers;
       // Ignore the promises of a displaced table, because its id now belongs to another table.
       if (displaced.has(replica.table)) return replica;
       return log?.replica === replica.replica ? heedPromise(replica, self, log.promised) : replica;
@@ -185,9 +188,10 @@ export class ReplicaRoles {
       const log = host.find(replica.table, replica.slot);
       if (replica.isConsistent) continue;
       if (log?.role !== "leader" || replica.leader?.id !== replica.replica || log.term !== replica.term) continue;
-      this.#deps.leader.lead(replica, log);
+      this.#deps.leader.lead(replica, log, syncLeaders.lead(replica, log));
       led.push(replica);
     }
+    syncLeaders.retain(wanted);
     this.#deps.onCarriedOut(led, topology.epoch);
     if (source.isConfirmed) await this.#dropUnknown(topology);
   }
@@ -335,6 +339,7 @@ export class ReplicaRoles {
       await follower.unfollow(replica.table, replica.slot);
       assert(follower.streamOf(log.table, log.slot) === undefined, "a replica stops following before it leads");
       assert(log.replica === replica.replica, "only the replica that the topology names leads");
+      this.#deps.syncLeaders.lead(replica, log);
       // The replica serves once its log is applied.
       // This is not awaited, so that it delays neither other slots nor later topologies.
       const leads = log.becomeLeader(replica.term).then(() => {

@@ -1,7 +1,7 @@
 /**
  * Tracks the suspect replicas. Their logs may lack entries that they acknowledged,
- * because the machine went down before a sync (binlog/sync-mark.ts).
- * Only tables with `minInSyncReplicas` rely on those acknowledgements, so only their replicas are tracked.
+ * because the node did not stop cleanly (binlog/sync-mark.ts).
+ * Only synchronous tables and those with `minInSyncReplicas` rely on those acknowledgements, so only their replicas are tracked.
  *
  * Invariants
  * 1. A replica stays suspect until it has led, or has caught up with a leader. That must happen in the slot's current term or a
@@ -15,7 +15,10 @@ import type { SyncMark } from "../../binlog/sync-mark.ts";
 import type { NodeId, ReplicaId } from "../../meta/ids.ts";
 import type { TopologySource } from "../../meta/topology/source.ts";
 import type { Topology } from "../../meta/topology/topology.ts";
+import type { ReplicaHost } from "../../shard/replica/replica-host.ts";
+import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import { type WantedReplica, wantedReplicas } from "../core/replica-roles.ts";
+import type { ManagerPort } from "../manager-port.ts";
 import type { ReplicaFinder } from "../shown-replicas.ts";
 import type { ReplicationFollower } from "../streams/follower.ts";
 
@@ -26,8 +29,9 @@ export interface SuspectReplicasDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly source: TopologySource;
-  readonly host: ReplicaFinder;
+  readonly host: ReplicaFinder & Pick<ReplicaHost, "history">;
   readonly follower: Pick<ReplicationFollower, "streamOf">;
+  readonly manager: Pick<ManagerPort, "keptAtStart">;
   /** The mark on disk that shows whether logs may have lost unsynced entries. If absent, no log is suspect. */
   readonly syncMark?: Pick<SyncMark, "isSuspect" | "clearSuspicion"> | undefined;
 }
@@ -53,7 +57,7 @@ export class SuspectReplicas {
     if (replicas === 0) return;
     logger.warn(
       { replicas },
-      "the machine restarted before the log was synced: replicas do not count toward minInSyncReplicas in a failover until they have caught up",
+      "the node did not stop cleanly, so its log may lack unsynced entries: its followers cannot take over until they have caught up",
     );
   }
 
@@ -65,6 +69,18 @@ export class SuspectReplicas {
     return this.#current().has(replica);
   }
 
+  /**
+   * Like `has`, for a replica that is about to lead. A synchronous leader syncs each write before it acknowledges it.
+   * So its log is whole if it has an entry of its own term as leader, and the managers have named no other leader since.
+   */
+  hasCandidate({ table, slot, replica, term }: WantedReplica, { last }: ReplicaLog): boolean {
+    if (!this.has(replica)) return false;
+    const before = this.#deps.manager.keptAtStart?.assignments.get(table)?.[slot];
+    const leader = before?.replicas[before.leader];
+    const hasLed = leader?.id === replica && leader.isSetMember && before?.term === last.term;
+    return !(hasLed && term <= last.term + 1 && this.#deps.source.isConfirmed && !this.#deps.host.history.isRestored);
+  }
+
   list(): ReplicaId[] {
     return [...this.#current().keys()];
   }
@@ -74,7 +90,8 @@ export class SuspectReplicas {
     const topology = source.current();
     if (syncMark?.isSuspect && topology !== undefined && topology !== this.#topology) {
       const suspects = wantedReplicas(topology, self).filter(
-        ({ table, replica }) => topology.tables.get(table)?.minInSyncReplicas && !this.#cleared.has(replica),
+        ({ replica, isConfirming, minInSyncReplicas }) =>
+          (isConfirming || minInSyncReplicas > 0) && !this.#cleared.has(replica),
       );
       this.#topology = topology;
       this.#suspects = new Map(suspects.map((one) => [one.replica, one]));

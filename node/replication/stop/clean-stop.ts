@@ -16,7 +16,9 @@ import type { Clock } from "../../base/clock.ts";
 import { MAX_POSITIONS, type StopRecordReport } from "../../meta/api/manager-api.ts";
 import type { NodeId } from "../../meta/ids.ts";
 import { FOLLOWER_LAG_MS } from "../../meta/lease-rules.ts";
+import { isMarked } from "../../meta/topology/in-sync-set.ts";
 import type { TopologySource } from "../../meta/topology/source.ts";
+import type { SlotAssignment } from "../../meta/topology/topology.ts";
 import type { ReplicaHost } from "../../shard/replica/replica-host.ts";
 import { protocolError } from "../../wire/protocol-error.ts";
 import {
@@ -49,6 +51,8 @@ const LAST_ENTRIES_MS = 2 * FOLLOWER_LAG_MS;
  * It covers such a peer's own waits: up to 5 s for a manager, and up to 5 s for its clients and followers.
  */
 const PEERS_LIMIT_MS = 10_000;
+/** How long a stopping follower goes on acknowledging while its leaders have it dropped from their in-sync sets. */
+const DROP_LIMIT_MS = 2000;
 /** How long a stopping node waits for its peers to store its final positions. */
 const KEPT_LIMIT_MS = 2000;
 
@@ -60,6 +64,10 @@ export interface CleanStopDeps {
   readonly leader: Pick<ReplicationLeader, "lags" | "onProgress">;
   readonly follower: Pick<ReplicationFollower, "gate">;
   readonly manager: Pick<ManagerPort, "heartbeatNow">;
+  /** Called when this node announces its stop. */
+  readonly onAnnounced?: () => void;
+  /** Called when a peer has announced its stop. */
+  readonly onPeerStopping?: () => void;
   /** This process's start id, and its store of stop records. If absent, the node neither sends nor stores final positions. */
   readonly own?: { readonly startId: string; readonly records: StopRecords } | undefined;
 }
@@ -114,6 +122,7 @@ export class CleanStop {
     handlers: {
       stopping: (channel: Channel, _id: number, { isDrained }: Stopping): void => {
         this.#peerOn(channel).stage = isDrained ? "drained" : "announced";
+        this.#deps.onPeerStopping?.();
         this.#notify();
       },
       finalPositions: (channel: Channel, id: number, message: FinalPositions): void => {
@@ -144,6 +153,7 @@ export class CleanStop {
   }
 
   announce(): void {
+    this.#deps.onAnnounced?.();
     this.#announcedMs ??= this.#deps.clock.monotonicMs();
     this.#send({ isDrained: false });
   }
@@ -155,14 +165,15 @@ export class CleanStop {
     host.lease.surrender();
     // Also wait for a stopping follower that is not in sync. It may be reopening its streams after a cancelled hand-over.
     const isSent = () =>
-      leader.lags().every((lag) => lag.lagEntries === 0 || !(lag.isInSync || this.#isStopping(lag.node)));
+      leader.lags().every((lag) => lag.lagEntries === 0 || !(lag.isInSync || this.isStopping(lag.node)));
     await waitForProgress(isSent, { timeoutMs: LAST_ENTRIES_MS }, { source: leader, clock });
     if (this.#deps.own === undefined) return;
     this.#send({ isDrained: true });
     if (this.#announcedMs !== undefined) {
+      await this.#awaitDrops();
       this.#peersUntilMs = clock.monotonicMs() + PEERS_LIMIT_MS;
       const partners = new Set(this.#listReplicas().flatMap(({ others }) => others.map(({ node }) => node)));
-      const runs = (node: NodeId) => this.#channels.has(node) && !this.#isStopping(node);
+      const runs = (node: NodeId) => this.#channels.has(node) && !this.isStopping(node);
       await this.#waitUntil(this.#announcedMs + SIGNAL_SKEW_MS, () => !partners.values().some(runs));
       await this.#waitUntil(this.#peersUntilMs, () => !this.#hasPeerAt("announced"));
     }
@@ -196,7 +207,25 @@ export class CleanStop {
     await this.#waitUntil(this.#peersUntilMs + KEPT_LIMIT_MS, () => !this.#hasPeerAt("drained"));
   }
 
-  /** The replicas of asynchronous tables. */
+  /** Waits until no running leader needs this node's acknowledgements, so that its writes do not pause when the links close. */
+  async #awaitDrops(): Promise<void> {
+    const { clock, source, self } = this.#deps;
+    const runs = (node: NodeId) => node !== self && this.#channels.has(node) && !this.isStopping(node);
+    const isNeeded = ({ replicas, leader, consensus }: SlotAssignment) =>
+      consensus === undefined &&
+      replicas.some((replica) => replica.node === self && isMarked(replica)) &&
+      runs(replicas[leader]?.node ?? self);
+    const isDropped = () =>
+      !source
+        .current()
+        ?.assignments.values()
+        .some((slots) => slots.some(isNeeded));
+    const forget = source.onChange(() => this.#notify());
+    await this.#waitUntil(clock.monotonicMs() + DROP_LIMIT_MS, isDropped);
+    forget();
+  }
+
+  /** The replicas of tables that are not consistent. */
   #listReplicas(): WantedReplica[] {
     const topology = this.#deps.source.current();
     return topology === undefined ? [] : wantedReplicas(topology, this.#deps.self).filter((one) => !one.isConsistent);
@@ -235,7 +264,8 @@ export class CleanStop {
     return peer;
   }
 
-  #isStopping(node: NodeId): boolean {
+  /** Whether the peer has announced its stop. */
+  isStopping(node: NodeId): boolean {
     return this.#stopping.keys().some(({ peer }) => peer === node);
   }
 

@@ -550,8 +550,7 @@ export class FollowerStream {
       try {
         const result = await this.log.cutBehind(position);
         if (result.kind !== "cut") this.#wantsSnapshot = true;
-        else if (result.lostCount > 0 && (result.path !== undefined || !this.log.isConsistent))
-          this.#host.onLost(this.log, result.lostCount, result.path);
+        else if (result.lostCount > 0) this.#host.onLost(this.log, result.lostCount, result.path);
       } catch (error) {
         const { table, slot } = this.log;
         this.#host.logger.error(

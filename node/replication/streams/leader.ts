@@ -74,7 +74,7 @@ interface LedSlot {
   readonly startedAt: LogPosition;
   readonly followers: Map<ReplicaId, Follower>;
   readonly stopListening: () => void;
-  readonly onProgress: (() => void) | undefined;
+  onProgress: (() => void) | undefined;
 }
 
 export class ReplicationLeader implements FollowerProgressSource {
@@ -176,6 +176,7 @@ export class ReplicationLeader implements FollowerProgressSource {
     const key = slotKey(wanted.table, wanted.slot);
     const before = this.#slots.get(key);
     if (before !== undefined && before.term === wanted.term && before.log === log) {
+      before.onProgress = onProgress;
       this.#updateFollowers(before, wanted);
       return;
     }

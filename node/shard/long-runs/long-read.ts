@@ -19,7 +19,7 @@ export class LongRead extends SlotRun {
   protected advance(reply: ReplyWriter): StepOutcome {
     // In a consistent table, pause while a script holds the table. A step that finds an expired field makes the slot log the
     // current time (replica/leaderships.ts), and the slot cannot do that while the table is held.
-    if (this.host.isConsistent && this.node.heldTables.has(this.host.log.table)) return "more";
+    if (this.host.leadership !== undefined && this.node.heldTables.has(this.host.log.table)) return "more";
     this.host.noteUse();
     this.#snapshot ??= this.#openSnapshot();
     const tx = this.#snapshot;

@@ -26,13 +26,12 @@ export interface PreparedWrite {
 }
 
 /** What a run needs of its SlotShard. */
-export interface RunHost extends Pick<SlotExecutor, "onTouched" | "isServing"> {
+export interface RunHost extends Pick<SlotExecutor, "onTouched" | "isServing" | "leadership"> {
   readonly data: SlotData;
   readonly log: SlotLog;
   readonly keyspace: KeyspaceCounts;
   /** Counts the events, such as a change of role, after which the data may change without a command of this leader. */
   readonly interruptionCount: number;
-  readonly isConsistent: boolean;
   readonly isLeading: boolean;
   nowMs(): number;
   /** Records that a command may read the slot in this turn (see `Leaderships.noteUse`). */

@@ -84,13 +84,13 @@ export class Stages {
   }
 
   /**
-   * In a consistent table, resolves when all but the last MAX_UNCOMMITTED_ENTRIES entries are committed and the slot serves.
+   * In a consistent or synchronous table, resolves when all but the last MAX_UNCOMMITTED_ENTRIES entries are committed and the slot serves.
    * Returns undefined if there is nothing to wait for. A leader without a majority steps down, which also ends the wait.
    */
   awaitCommit(slot: RunSlot): Promise<void> | undefined {
-    if (slot.commitIndex === Number.POSITIVE_INFINITY) return undefined;
+    if (slot.finalIndex === Number.POSITIVE_INFINITY) return undefined;
     const index = slot.log.index - MAX_UNCOMMITTED_ENTRIES;
-    const mustWait = () => slot.isLeading && (slot.commitIndex < index || !slot.isServing);
+    const mustWait = () => slot.isLeading && (slot.finalIndex < index || !slot.isServing);
     return mustWait() ? this.#pollWhile(mustWait) : undefined;
   }
 

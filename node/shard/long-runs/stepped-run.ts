@@ -83,7 +83,6 @@ function countedLookups(): { found: number; absent: number } {
 }
 
 export class SteppedRun extends SlotRun {
-  writtenSlots: readonly number[] = [];
   blocker: "lock" | "script" | undefined;
   /** The table's mapping of keys to slots. Set only if the command's keys may be in several slots. */
   readonly #layout: SlotLayout | undefined;
@@ -339,7 +338,6 @@ export class SteppedRun extends SlotRun {
       );
       if (this.#payload && members[0]) node.log.writer.appendPrepared(members[0].log, node.stamp, this.#payload);
       else appendGroup(node.log.writer, node.stamp, members);
-      this.writtenSlots = members.map(({ log }) => log.slot);
     } catch (thrown) {
       for (const slot of open.reverse()) slot.data.rollback();
       throw thrown;

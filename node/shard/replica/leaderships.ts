@@ -1,6 +1,7 @@
 /**
- * Connects command execution to this node's elected leaders of consistent tables (docs/decisions/0037-consistent-tables.md).
- * Such a leader executes a write at once, but holds back everything that reveals the result until a majority has the entry.
+ * Connects command execution to this node's leaders of consistent and synchronous tables.
+ * Such a leader executes a write at once, but holds back everything that reveals the result until the entry is committed:
+ * a majority has it (docs/decisions/0037-consistent-tables.md), or the in-sync set (0100-synchronous-tables.md).
  *
  * Invariant: if a command finds a key expired, its reply waits until the log has an entry whose time is past the expiry.
  * Otherwise a new leader whose clock is behind would revive the key.
@@ -10,27 +11,46 @@ import type { GroupLink } from "../../binlog/group-link.ts";
 import { lookups } from "../../datatypes/record.ts";
 import type { TableId } from "../../meta/ids.ts";
 
-/** This node's leadership of one consensus group in one term. Times are those of `Lease.nowMs`. */
+/**
+ * What has become of the entries for which a reply has waited.
+ * `short` means that they are committed, but on fewer followers than `minInSyncReplicas`. After `lost`, they may still survive.
+ */
+export type Verdict = "kept" | "short" | "lost";
+export type SettleHeld = (verdict: Verdict) => void;
+
+/**
+ * Why a synchronous leader executes no write now.
+ * - `unconfirmed`: too much waits for its confirmation, or a failed follower is about to be dropped.
+ * - `fewFollowers`: the slot has fewer followers than `minInSyncReplicas`.
+ * - `stalled`: nothing has been confirmed for too long.
+ */
+export type WriteStop = "unconfirmed" | "fewFollowers" | "stalled";
+
+/** This node's leadership of a group of slots whose turns are committed in order. Times are those of `Lease.nowMs`. */
 export interface Leadership {
   readonly table: TableId;
-  /** Whether the entries that open the term are committed. No other entry is made until then. */
+  /** Whether entries other than those that open the term may be made. */
   readonly isOpen: boolean;
-  /** Whether commands may be executed. */
+  /** Whether commands may be executed in a consistent table. In a synchronous one, the node's lease decides that. */
   mayServe(nowMs: number): boolean;
+  /** @param mayLeaveSlot whether the write may change any slot of the group. */
+  findWriteStop?(slot: number, mayLeaveSlot: boolean): WriteStop | undefined;
   /** Whether a reply may be sent at once: all entries are committed, no reply is held, and no other leader can have been elected. */
   isSettled(nowMs: number): boolean;
   /**
    * Calls `settle` once it is known whether everything executed so far was committed under this leader.
    * Callbacks run in the order of the `hold` calls.
    */
-  hold(settle: (isKept: boolean) => void): void;
+  hold(settle: SettleHeld): void;
+  /** Called when a new leader has applied the slot's log, just before it serves. */
+  openSlot?(slot: number): void;
   /** An entry was appended in this turn. */
-  noteEntry(entry: GroupLink): void;
+  noteEntry(entry: GroupLink, isNoop: boolean): void;
   /**
    * Returns the uncommitted entry in another slot on which the next entry of `slot` depends, if any.
    * If the returned entry is lost, the next entry of `slot` must be discarded too.
    */
-  findDependency(slot: number): GroupLink | undefined;
+  findDependency?(slot: number): GroupLink | undefined;
 }
 
 interface TimedSlot {
@@ -39,36 +59,90 @@ interface TimedSlot {
   logTime(leastMs: number): boolean;
 }
 
+interface TurnWriter {
+  endTurn(isWritten: boolean): void;
+}
+
 export class Leaderships {
   /** Replicas here whose tables are consistent. */
   replicaCount = 0;
+  /** Grows whenever a command sees something that is not final yet: an unconfirmed change, or an expired key. */
+  exposureCount = 0;
   /** The leaderships that have uncommitted entries or held replies. */
   readonly unsettled = new Set<Leadership>();
   /** Wakes the calls that are waiting for a slot to serve again. */
   readonly notifyServing: () => void;
+  /** How many slots this node leads in each synchronous table. */
+  readonly #syncSlotCounts = new Map<TableId, number>();
   readonly #used = new Set<TimedSlot>();
   readonly #dueMs = new Map<TimedSlot, number>();
+  #writers: TurnWriter[] = [];
 
   constructor(notifyServing: () => void) {
     this.notifyServing = notifyServing;
   }
 
-  /** Records that a command may read the slot in this turn, so that `logExpiries` covers the slot. */
+  get hasSyncSlots(): boolean {
+    return this.#syncSlotCounts.size > 0;
+  }
+
+  /** Whether any reply of this node may have to wait for a commit. */
+  get isInUse(): boolean {
+    return this.replicaCount > 0 || this.hasSyncSlots;
+  }
+
+  /** Whether this node leads slots of the table, and their replies wait for its sync and its followers. */
+  isSynchronous(table: TableId): boolean {
+    return this.#syncSlotCounts.has(table);
+  }
+
+  countSyncSlot(table: TableId, change: 1 | -1): void {
+    const count = (this.#syncSlotCounts.get(table) ?? 0) + change;
+    if (count > 0) this.#syncSlotCounts.set(table, count);
+    else this.#syncSlotCounts.delete(table);
+  }
+
+  noteExposure(): void {
+    this.exposureCount++;
+  }
+
+  /** Has `writer.endTurn` called once, when the current turn has been logged or undone. */
+  endTurnOf(writer: TurnWriter): void {
+    this.#writers.push(writer);
+  }
+
+  endTurn(isWritten: boolean): void {
+    const writers = this.#writers;
+    if (writers.length === 0) return;
+    this.#writers = [];
+    for (const writer of writers) writer.endTurn(isWritten);
+  }
+
+  /** Records that a command may read the slot in this turn, so that `noteExpiries` covers the slot. */
   noteUse(slot: TimedSlot): void {
     this.#used.add(slot);
   }
 
   /**
+   * Records which slots need a later time, if a lookup has found a key expired since the last call.
+   * Lookups do not record their slot. So without `only`, this covers every slot that was used since `logExpiries`.
+   */
+  noteExpiries(only?: TimedSlot): void {
+    const { expiredMs } = lookups;
+    if (expiredMs === 0) return;
+    lookups.expiredMs = 0;
+    this.exposureCount++;
+    for (const slot of only === undefined ? this.#used : [only]) {
+      if (slot.leadership !== undefined) this.#dueMs.set(slot, Math.max(expiredMs, this.#dueMs.get(slot) ?? 0));
+    }
+  }
+
+  /**
    * Logs the current time in each slot where a command may have found a key expired, so that no later leader revives the key.
-   * Lookups do not record their slot, so this covers every slot that was used since the last call.
    * Call it before a turn's entries are written, and before a script holds a table.
    */
   logExpiries(): void {
-    const { expiredMs } = lookups;
-    lookups.expiredMs = 0;
-    if (expiredMs > 0) {
-      for (const slot of this.#used) this.#dueMs.set(slot, Math.max(expiredMs, this.#dueMs.get(slot) ?? 0));
-    }
+    this.noteExpiries();
     for (const [slot, dueMs] of this.#dueMs) {
       if (!slot.leadership?.isOpen || slot.logTime(dueMs)) this.#dueMs.delete(slot);
     }

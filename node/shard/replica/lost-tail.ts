@@ -79,13 +79,13 @@ export class LostTail {
 
   /**
    * Whether a client may have been told that the entry at `index` succeeded. Always true in an asynchronous table.
-   * In a consistent table, an election discards only unacknowledged entries, so it is true in just two cases:
+   * An election, or a failover within an in-sync set, discards only unacknowledged entries. There it is true in just two cases:
    * - The entry is known to be committed. That test alone is not enough, because a restart lowers the commit index.
-   * - The term has jumped by at least MIN_TERM_LEAP, which means that an administrator has replaced the majority.
+   * - The term has jumped by at least MIN_TERM_LEAP. Then the table has changed its mode since, or a user has accepted data loss.
    */
   #mayBeAcknowledged(index: number, isUnknown: boolean): boolean {
     const log = this.#log;
-    if (!log.isConsistent || (index <= log.commitIndex && !isUnknown)) return true;
+    if (log.isConsistent ? index <= log.commitIndex && !isUnknown : !log.hasSetMembers) return true;
     return log.term - (log.termAt(index) ?? log.applied.term) >= MIN_TERM_LEAP;
   }
 

@@ -20,7 +20,18 @@ export interface ReplicaPlacement {
 /** The tables of a topology. */
 export type IndexedTables = ReadonlyMap<TableId, { readonly orderedKeys?: true | undefined }>;
 
+/** The node's log as a whole, which all slots share. */
+export interface LogSync {
+  /** Makes sure that the current turn ends, although no client may be waiting for it. */
+  requestEnd(): void;
+  /** Resolves when the turns that have ended are on disk. */
+  sync(): Promise<void>;
+  /** Like `sync`, on this thread, for a sync that is overdue. */
+  syncLate(): void;
+}
+
 export interface ReplicaHost {
+  readonly logSync: LogSync;
   readonly lease: Lease;
   readonly leaderships: Leaderships;
   readonly history: LogHistory;

@@ -14,6 +14,7 @@ import type { GroupLink } from "../../binlog/group-link.ts";
 import type { PreparedCommands } from "../../binlog/prepared-commands.ts";
 import type { ReadWait } from "../../binlog/reader.ts";
 import type { SlotRecord } from "../../engine/format/slot-record.ts";
+import type { UnconfirmedWrites } from "../../engine/transactions/unconfirmed-writes.ts";
 import type { ReplicaId, TableId } from "../../meta/ids.ts";
 import type { StandbySlot } from "../standby/standby-slot.ts";
 import type { Leadership } from "./leaderships.ts";
@@ -148,15 +149,30 @@ export interface ConsistentLog {
   becomeAsynchronous(): void;
   /** Raises the commit index. The log must match the leader's up to `index`. A follower then executes the committed entries. */
   commit(index: number): void;
-  /** Sets the Leadership that decides when this replica may serve, and that is notified of its new entries. */
-  leadUnder(leadership: Leadership | undefined): void;
-  /** Appends the no-op that opens the leader's term. Call it after `becomeLeader` has resolved. */
-  openTerm(link: GroupLink | undefined): void;
   /** Undoes the effects of a former leader's uncommitted entries on its data. The entries themselves stay in the log. */
   forgetUncommitted(): Promise<void>;
 }
 
-export interface ReplicaLog extends ConsistentLog {
+/** The part of a replica's interface for leaders whose replies wait for a commit (leaderships.ts). */
+export interface CommittingLog {
+  /** A new leader may discard the entries after this index. Infinity in an asynchronous table. */
+  readonly finalIndex: number;
+  /** Whether the slot's in-sync set has members. A failover then discards only entries that were never acknowledged. */
+  hasSetMembers: boolean;
+  /**
+   * Sets the Leadership that holds this replica's replies, and that is notified of its new entries.
+   * @param unconfirmed learns which records the slot's transactions read and change.
+   */
+  leadUnder(leadership: Leadership | undefined, unconfirmed?: UnconfirmedWrites): void;
+  /** Undoes the `leadUnder` that named `unconfirmed`. Does nothing if the replica has got another Leadership since. */
+  leaveLeadership(unconfirmed: UnconfirmedWrites): void;
+  /** Appends the no-op that opens the leader's term. The whole log must be applied. */
+  openTerm(link: GroupLink | undefined): void;
+  /** Sets `finalIndex` in a synchronous table. */
+  holdAfter(index: number): void;
+}
+
+export interface ReplicaLog extends ConsistentLog, CommittingLog {
   readonly table: TableId;
   readonly slot: number;
   readonly replica: ReplicaId;
@@ -165,8 +181,9 @@ export interface ReplicaLog extends ConsistentLog {
   readonly term: number;
   /** The last entry in the log. */
   readonly last: LogPosition;
-  /** As `last.index`, but with the entries of the current turn. */
+  /** As `last.index` and `last.term`, but with the entries of the current turn. */
   readonly appendedIndex: number;
+  readonly appendedTerm: number;
   /** The last entry that is executed. At the leader of a standby it can be before `last`. */
   readonly applied: LogPosition;
   /** The lowest index that the log still holds; `last.index + 1` where it holds none. */

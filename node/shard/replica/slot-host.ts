@@ -23,7 +23,7 @@ import { SlotShard } from "../slot-shard.ts";
 import type { Leaderships } from "./leaderships.ts";
 import type { Lease } from "./lease.ts";
 import type { LogHistory } from "./log-history.ts";
-import type { IndexedTables, ReplicaHost, ReplicaPlacement } from "./replica-host.ts";
+import type { IndexedTables, LogSync, ReplicaHost, ReplicaPlacement } from "./replica-host.ts";
 import { ReplicaWarming } from "./replica-warming.ts";
 import { SlotReplica, type SlotReplicaDeps } from "./slot-replica.ts";
 
@@ -45,6 +45,7 @@ export interface SlotHostDeps extends SlotReplicaDeps {
 
 export class SlotHost implements ReplicaHost {
   readonly warming: ReplicaWarming;
+  readonly logSync: LogSync;
   readonly #deps: SlotHostDeps;
   readonly #replicas = new Map<SlotShard, SlotReplica>();
   /** The recovered logs of slots whose table is unknown. They stay untouched until the table is known. */
@@ -54,6 +55,11 @@ export class SlotHost implements ReplicaHost {
   constructor(deps: SlotHostDeps) {
     this.#deps = deps;
     this.warming = new ReplicaWarming(deps);
+    this.logSync = {
+      requestEnd: () => deps.shards.requestEnd(),
+      sync: () => deps.node.log.syncer.sync(),
+      syncLate: () => deps.node.log.syncer.syncLate(),
+    };
   }
 
   get lease(): Lease {

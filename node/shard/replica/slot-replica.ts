@@ -17,6 +17,7 @@ import type { GroupLink } from "../../binlog/group-link.ts";
 import { appendAsOne } from "../../binlog/group-writer.ts";
 import type { PreparedCommands } from "../../binlog/prepared-commands.ts";
 import type { ReadWait } from "../../binlog/reader.ts";
+import type { UnconfirmedWrites } from "../../engine/transactions/unconfirmed-writes.ts";
 import type { ReplicaId, TableId } from "../../meta/ids.ts";
 import { hashSlot } from "../hash/slot-hash.ts";
 import type { StoredSlot } from "../hash/stored-slot.ts";
@@ -72,6 +73,7 @@ const START: LogPosition = { term: 0, index: 0, crc: 0 };
 
 export class SlotReplica implements ReplicaLog {
   readonly shard: SlotShard;
+  hasSetMembers = false;
   readonly #deps: SlotReplicaDeps;
   #durable: DurableIndex;
   #term = 0;
@@ -122,6 +124,10 @@ export class SlotReplica implements ReplicaLog {
     return this.shard.log.index;
   }
 
+  get appendedTerm(): number {
+    return this.shard.log.term;
+  }
+
   get standby(): LeaderStandby {
     const { node, shards } = this.#deps;
     this.#standby ??= new LeaderStandby(this, { node, shards, openCopy: (state) => this.openCopy(state) });
@@ -170,6 +176,10 @@ export class SlotReplica implements ReplicaLog {
     return this.shard.commitIndex;
   }
 
+  get finalIndex(): number {
+    return this.shard.finalIndex;
+  }
+
   get isFenced(): boolean {
     return this.#isFenced;
   }
@@ -199,9 +209,19 @@ export class SlotReplica implements ReplicaLog {
     if (this.shard.hasRestToReplay) this.#execute();
   }
 
-  leadUnder(leadership: Leadership | undefined): void {
-    this.shard.leadership = leadership;
-    this.shard.log.findDependency = leadership && (() => leadership.findDependency(this.slot));
+  leadUnder(leadership: Leadership | undefined, unconfirmed?: UnconfirmedWrites): void {
+    const { shard, slot } = this;
+    shard.leadership = leadership;
+    shard.data.space.unconfirmed = unconfirmed;
+    shard.log.findDependency = leadership?.findDependency && (() => leadership.findDependency?.(slot));
+  }
+
+  leaveLeadership(unconfirmed: UnconfirmedWrites): void {
+    if (this.shard.data.space.unconfirmed === unconfirmed) this.leadUnder(undefined);
+  }
+
+  holdAfter(index: number): void {
+    this.shard.confirmedIndex = index;
   }
 
   openTerm(link: GroupLink | undefined): void {
@@ -226,6 +246,7 @@ export class SlotReplica implements ReplicaLog {
     await this.applyAll();
     if (this.#term !== term || this.shard.role !== "leader") return;
     this.shard.log.leadTerm = term;
+    this.shard.leadership?.openSlot?.(this.slot);
     this.shard.becomeReady();
   }
 
@@ -371,7 +392,9 @@ export class SlotReplica implements ReplicaLog {
       this.#deps.shards.requestEnd();
       await this.#settle();
     });
-    return isCut ? { kind: "cut", lostCount: this.#hasOwnWrites ? lostCount : 0, path } : { kind: "needsSnapshot" };
+    // A replica that saved nothing has lost only entries that no client knew of, if replies waited for their commit.
+    const isLost = this.#hasOwnWrites && (path !== undefined || !(this.isConsistent || this.hasSetMembers));
+    return isCut ? { kind: "cut", lostCount: isLost ? lostCount : 0, path } : { kind: "needsSnapshot" };
   }
 
   readHistory(): TermHistory {

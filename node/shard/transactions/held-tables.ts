@@ -29,9 +29,9 @@ export class HeldTables implements ScriptRuns {
 
   hold({ table, slot }: { table: TableId; slot: number }, reach: TableReach): HeldTable {
     const node = this.#node;
-    // In a consistent table, a reply that found a key expired needs a log entry with a later time (replica/leaderships.ts).
+    // A reply that found a key expired may need a log entry with a later time (replica/leaderships.ts).
     // Append those entries now, because that is impossible while the table is held.
-    if (node.leaderships.replicaCount > 0) node.leaderships.logExpiries();
+    if (node.leaderships.isInUse) node.leaderships.logExpiries();
     let nowMs = 0;
     for (const shard of this.#leading(table)) nowMs = Math.max(nowMs, shard.nowMs());
     const lastingStamp = { nowMs, seed: node.deps.seeds.nextUint32(), level: node.deps.level(), mayMiss: false };
@@ -41,7 +41,7 @@ export class HeldTables implements ScriptRuns {
     const isIntact = () => this.#versionOf(table) === version;
     const commit = () => {
       assert(isIntact(), "a lasting run is committed on the data that it began with");
-      return run.commit();
+      run.commit();
     };
     node.heldTables.add(table);
     return {

@@ -17,8 +17,8 @@ export interface RunSlot {
   readonly isLeading: boolean;
   /** Counts role changes and rolled-back turns. After either, data that a run has read earlier may be out of date. */
   readonly interruptionCount: number;
-  /** The highest committed log index. Infinity in an asynchronous table. */
-  readonly commitIndex: number;
+  /** The highest committed or confirmed log index. Infinity in an asynchronous table. */
+  readonly finalIndex: number;
   commandCount: number;
   readonly standby: StandbyState | undefined;
   readonly quota: SlotQuota | undefined;

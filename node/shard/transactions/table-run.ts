@@ -463,8 +463,8 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     await this.#loading;
   }
 
-  /** Appends the log entries, and commits the transactions. Returns the changed slots. @throws `CommandRefused` before any change. */
-  commit(): readonly number[] {
+  /** Appends the log entries, and commits the transactions. @throws `CommandRefused` before any change. */
+  commit(): void {
     const { log, stamp } = this.#node;
     const shares = this.#shares;
     if (this.#lastingStamp !== undefined) this.#resume(this.#lastingStamp);
@@ -485,7 +485,6 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     for (const { slot } of changed) slot.notifyWatchers();
     for (const run of this.#afterCommit ?? []) run();
     this.chargeCalls();
-    return changed.map((share) => share.log.slot);
   }
 
   /**

@@ -7,5 +7,6 @@ export const ABSENT_MANAGER: ManagerPort = {
   onKept: () => () => {},
   askGrant: async () => 0,
   reportSteppedDown: async () => false,
+  changeSets: async () => {},
   heartbeatNow: () => {},
 };

@@ -5,11 +5,11 @@
 
 import { Argv } from "../../../node/base/argv.ts";
 import { nextTurn } from "../../../node/base/clock.ts";
-import type { Followers } from "../../../node/calls/replies/held-replies.ts";
 import { render } from "../../../node/calls/replies/replies.ts";
 import { commandNamed } from "../../../node/commands/registry.ts";
 import { tableId } from "../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
+import type { FollowerProgressSource } from "../../../node/replication/streams/follower-waits.ts";
 import { waitForFollowers } from "../../../node/replication/streams/follower-waits.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
 import { testMemory } from "../limits/test-memory.ts";
@@ -53,7 +53,7 @@ export class MovingSlots {
 
   async start(minInSyncReplicas = 0): Promise<this> {
     const { nodes, topology } = await this.harness.start();
-    for (const [node, { executors, calls }] of nodes.entries()) {
+    for (const [node, { executors }] of nodes.entries()) {
       const replicas = SLOT_KEYS.map((_, slot) => this.#replica(node, slot));
       this.#idleReplicas.push(executors.add(tableId(2), 0));
       executors.find = (_table, slot) => replicas[slot];
@@ -61,7 +61,6 @@ export class MovingSlots {
         if (this.#executing.delete(node) && node === 0) this.#afterExecution?.();
         return this.#data.endTurn();
       };
-      calls.held.followers = this.#followersOf(node);
     }
     const tables = new Map([...topology.value.tables].map(([id, table]) => [id, { ...table, minInSyncReplicas }]));
     topology.replace({ leases: this.#leases, tables });
@@ -190,7 +189,7 @@ export class MovingSlots {
     });
   }
 
-  #followersOf(node: number): Followers {
+  #followersOf(node: number): FollowerProgressSource {
     return {
       countFollowersAt: ({ slot, index }) =>
         this.#servedBy[slot] === node ? Number(index <= this.#acknowledged) : undefined,

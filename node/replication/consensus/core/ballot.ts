@@ -20,18 +20,22 @@ export interface BestLog extends VoterLog {
  * Whether the votes elect the candidate. A majority is normally enough.
  *
  * A table that is switching from asynchronous to consistent may have acknowledged writes that no majority has.
- * So two more rules apply, until the logs show that an elected leader has taken over:
+ * So more rules apply, until the logs show that an elected leader has taken over:
  * - The asynchronous leader must vote, because only it is sure to have all those writes.
  *   After a failover, that is the new leader.
  * - With `minInSyncReplicas` = w, at most w votes may be missing. Then every such write is on a node that has voted.
+ * - With an in-sync set instead, all its members must vote if that leader is gone or suspect.
  * @param isSuspect whether the candidate's own log may have lost writes in a power cut.
  * It then counts as missing in the second rule.
  */
 export function isWon(electorate: Electorate, votes: Votes, isSuspect = false): boolean {
-  const { voters, majority, mark, leader, term, minInSync } = electorate;
+  const { voters, majority, mark, leader, term, minInSync, setMembers } = electorate;
   if (votes.size < majority) return false;
   if (mark !== "joining" || findBestLogs(votes).every(({ last }) => last.term >= term)) return true;
   if (leader !== undefined && !votes.has(leader)) return false;
+  // A suspect leader votes only for itself, and the candidate's vote is first.
+  const hasWholeLog = leader !== undefined && !(isSuspect && votes.keys().next().value === leader);
+  if (setMembers.length > 0) return hasWholeLog || setMembers.every((node) => votes.has(node));
   return minInSync === 0 || voters.length - votes.size + Number(isSuspect) <= minInSync;
 }
 

@@ -37,6 +37,8 @@ export interface Electorate {
    * It is 0 at other times, and if an administrator has accepted data loss.
    */
   readonly minInSync: number;
+  /** The nodes of the in-sync set's members, while a synchronous table becomes consistent. Empty at other times. */
+  readonly setMembers: readonly NodeId[];
 }
 
 export function groupOf({ tables }: Topology, { table, slot }: GroupName): GroupName {
@@ -54,6 +56,10 @@ export function findElectorate(topology: Topology | undefined, name: GroupName):
   const leader = first.replicas[first.leader]?.node;
   const voters = votersOf(first).map(({ node }) => ({ node, replicas: slots.map((slot) => voterOn(slot, node)) }));
   const text = Buffer.from(`${first.consensus} ${voters.flatMap(({ replicas }) => replicas).toSorted()}`);
+  const keepsPromise = first.consensus === "joining" && !first.acceptsLoss;
+  const members = keepsPromise
+    ? slots.flatMap(({ replicas }) => replicas.filter(({ isSetMember }) => isSetMember))
+    : [];
   return {
     epoch: topology.epoch,
     mark: first.consensus,
@@ -62,7 +68,8 @@ export function findElectorate(topology: Topology | undefined, name: GroupName):
     fingerprint: crc32(text, 0, text.length),
     term: slots.reduce((highest, { term }) => Math.max(highest, term), 0),
     leader,
-    minInSync: first.consensus === "joining" && !first.acceptsLoss ? (table?.minInSyncReplicas ?? 0) : 0,
+    minInSync: keepsPromise ? (table?.minInSyncReplicas ?? 0) : 0,
+    setMembers: [...new Set(members.map(({ node }) => node))],
   };
 }
 

@@ -113,11 +113,11 @@ describe.each([0, 1])("for a client of node %i", (node) => {
     cluster.acknowledge(0);
     await waitFor(() => cluster.indexOf(0) === 2);
     await cluster.settle();
-    cluster.node(0).calls.held.isBusy = () => true;
+    cluster.node(0).calls.routes.isBusy = () => true;
     await cluster.clock.advanceAsync(12_000);
     cluster.acknowledge(1);
     await client.expect(":1\r\n");
-    cluster.node(0).calls.held.isBusy = () => false;
+    cluster.node(0).calls.routes.isBusy = () => false;
     await cluster.clock.advanceAsync(300);
     await client.expect(`-${UNREPLICATED_WRITE}\r\n`);
   });

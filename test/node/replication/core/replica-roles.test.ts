@@ -27,7 +27,13 @@ function wanted(term: number, leader: "self" | "other" | "none", replica = 7): W
     term,
     leader: leaders[leader],
     successor: undefined,
-    minInSync: 0,
+    minInSyncReplicas: 0,
+    acceptsLoss: false,
+    synchrony: undefined,
+    hasSetMembers: false,
+    isSetMember: false,
+    isConfirming: false,
+    isTogether: false,
     others: [other],
   };
 }

@@ -1,13 +1,13 @@
 /**
  * Tracks the peers that are silent only because a long command blocks their thread.
- * Voters postpone an election while their leader is blocked. A leader postpones its step-down while its voters are blocked.
- * Neither extends a lease, so misjudging a peer cannot affect safety.
+ * Voters postpone an election while their leader is blocked. A leader postpones its step-down while its voters are blocked,
+ * and keeps a blocked follower in the in-sync set. None of these extends a lease, so misjudging a peer cannot affect safety.
  *
  * Time is counted in heartbeat rounds and not by the clock, so a stall of this node does not count against its peers.
  */
 
-import type { NodeId } from "../../meta/ids.ts";
-import { RENEW_MS } from "../../meta/lease-rules.ts";
+import type { NodeId } from "../meta/ids.ts";
+import { RENEW_MS } from "../meta/lease-rules.ts";
 
 /**
  * A peer gets its first liveness probe after this many heartbeat rounds of silence.
@@ -42,7 +42,7 @@ export class BlockedPeers {
 
   /**
    * Counts one more round of the peer's silence, and probes the peer when that is due.
-   * Call it in each heartbeat round for each connected peer.
+   * Call it in each heartbeat round for each peer that is watched.
    */
   noteRound(node: NodeId): void {
     const silence = this.#silences.get(node) ?? { rounds: 0, blockedUntilRound: 0, isProbing: false };

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { CommitQueue } from "../../../../../node/replication/consensus/core/commit-queue.ts";
+import { CommitQueue } from "../../../../node/replication/core/commit-queue.ts";
 
 function queueOf(...turns: [slot: number, index: number][][]) {
   const queue = new CommitQueue();
@@ -7,7 +7,7 @@ function queueOf(...turns: [slot: number, index: number][][]) {
   for (const [turn, entries] of turns.entries()) {
     for (const [slot, index] of entries) queue.add({ slot, index }, 10, () => turn);
     queue.seal();
-    queue.wait((isKept) => settled.push([turn, isKept]));
+    queue.wait((verdict) => settled.push([turn, verdict === "kept"]));
   }
   return { queue, settled };
 }
@@ -27,7 +27,7 @@ it("ticks are committed in order, each once a majority has its entries in all sl
       [1, 1],
     ]),
   );
-  queue.releaseReady();
+  queue.releaseReady("kept");
   expect(settled).toEqual([[0, true]]);
   expect(queue).toMatchObject({ entryCount: 1, sizeBytes: 10, sinceMs: 1 });
 });
@@ -40,11 +40,11 @@ it("the entries of a tick are not committed before the tick ends", () => {
 
 it("a read waits for earlier uncommitted writes, and fails exactly once if they fail", () => {
   const { queue, settled } = queueOf([[0, 1]], []);
-  queue.releaseReady();
+  queue.releaseReady("kept");
   expect(settled).toEqual([]);
-  queue.settleAll(false);
+  queue.settleAll("lost");
   queue.takeCommitted(() => true);
-  queue.releaseReady();
+  queue.releaseReady("kept");
   expect(settled).toEqual([
     [0, false],
     [1, false],

@@ -1,0 +1,225 @@
+/**
+ * Decides which followers leave and join the in-sync sets of the slots that this node leads, and asks the manager for that.
+ * A request changes nothing here: replies wait for a follower until a topology shows that it is out.
+ *
+ * Invariants
+ * 1. No drop is requested before the slot's inherited log is synced, because the follower may have the only synced copy.
+ * 2. A stopping node requests nothing, so that its followers can still take over.
+ * 3. A follower that makes any progress is not dropped, however slow it is.
+ * 4. A join is reported only if the follower's mark is on this node's disk, so that this node waits for it after a restart too.
+ */
+
+import type { Clock } from "../../base/clock.ts";
+import type { Logger } from "../../base/log.ts";
+import { type DropReason, MAX_SET_CHANGES, type SetDrop, type SetJoin } from "../../meta/api/leadership-api.ts";
+import type { NodeId, ReplicaId } from "../../meta/ids.ts";
+import { DEFAULT_DETECTION_MS, mayHoldLease } from "../../meta/lease-rules.ts";
+import type { TopologySource } from "../../meta/topology/source.ts";
+import type { Replica } from "../../meta/topology/topology.ts";
+import type { Channel } from "../channel.ts";
+import type { LeaseRenewer } from "../leadership/lease-renewer.ts";
+import type { ManagerPort } from "../manager-port.ts";
+import type { ReplicationLeader } from "../streams/leader.ts";
+import { OwedAcknowledgements } from "./owed-acknowledgements.ts";
+import type { SyncGroup } from "./sync-group.ts";
+import type { SyncLeaders } from "./sync-leaders.ts";
+import type { SyncSlot } from "./sync-slot.ts";
+
+/** A follower is dropped when its link has stayed closed for this long. A link that was only reset is back by then. */
+const UNLINKED_MS = 300;
+
+export interface SetChangesDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly source: TopologySource;
+  readonly manager: Pick<ManagerPort, "kept" | "changeSets">;
+  readonly leaders: Pick<SyncLeaders, "groups">;
+  readonly leader: Pick<ReplicationLeader, "followersOf" | "isLinked">;
+  readonly grants: Pick<LeaseRenewer, "isMissed" | "epochOf">;
+  /** Whether the peer has announced its stop. */
+  readonly isStopping: (node: NodeId) => boolean;
+}
+
+/** A marked follower of a slot. */
+interface Marked {
+  readonly slot: SyncSlot;
+  readonly replica: Replica;
+}
+
+/** A group's marked followers on one node. The lists are made once for each topology, so an idle slot costs nothing in a round. */
+interface NodeMarks {
+  readonly group: SyncGroup;
+  readonly node: NodeId;
+  readonly all: readonly Marked[];
+  readonly awaited: readonly Marked[];
+  /** The followers that a move removes. */
+  readonly leaving: readonly Marked[];
+}
+
+/** The end of a slot's log, which an awaited follower must reach to become a member. */
+interface JoinPoint {
+  readonly term: number;
+  readonly epoch: number;
+  readonly index: number;
+}
+
+export class SetChanges {
+  readonly owed: OwedAcknowledgements;
+  readonly #deps: SetChangesDeps;
+  #marks: readonly NodeMarks[] = [];
+  #joinPoints = new Map<ReplicaId, JoinPoint>();
+  readonly #unlinkedSinceMs = new Map<NodeId, number>();
+  /** The last reason that was logged for each node. */
+  readonly #logged = new Map<NodeId, DropReason>();
+  #isAsking = false;
+  #isDue = false;
+  #isStopping = false;
+
+  constructor(deps: SetChangesDeps) {
+    this.#deps = deps;
+    this.owed = new OwedAcknowledgements({ leader: deps.leader, isMissed: (node) => deps.grants.isMissed(node) });
+  }
+
+  /** The listeners for incoming links. They must be called after those of `deps.leader`. */
+  readonly accepted = {
+    onOpen: ({ peer }: Channel): void => void this.#unlinkedSinceMs.delete(peer as NodeId),
+    onClose: ({ peer }: Channel): void => {
+      const { clock, leader } = this.#deps;
+      if (leader.isLinked(peer as NodeId) || this.#isStopping) return;
+      this.#unlinkedSinceMs.set(peer as NodeId, clock.monotonicMs());
+      if (this.#marks.some(({ node }) => node === peer)) clock.after(UNLINKED_MS + 1, () => this.check());
+    },
+  };
+
+  /** From now on, no change is requested. */
+  stop(): void {
+    this.#isStopping = true;
+  }
+
+  /** Call this after the slots have got a new topology. */
+  noteTopology(): void {
+    const { leaders, source } = this.#deps;
+    this.#marks = [...leaders.groups].flatMap((group) => {
+      group.hasFailedFollower = false;
+      const marked = [...group.slots.values()].flatMap((slot) => slot.marked.map((replica) => ({ slot, replica })));
+      return [...Map.groupBy(marked, ({ replica }) => replica.node)].map(([node, all]) => ({
+        group,
+        node,
+        all,
+        awaited: all.filter(({ replica }) => replica.awaitedEpoch !== undefined),
+        leaving: all.filter(({ slot, replica }) => slot.wanted.leaving === replica.id),
+      }));
+    });
+    const awaited = new Set(this.#marks.flatMap((marks) => marks.awaited.map(({ replica }) => replica.id)));
+    this.#joinPoints = new Map([...this.#joinPoints].filter(([replica]) => awaited.has(replica)));
+    for (const node of this.#logged.keys())
+      if (!this.#marks.some((one) => one.node === node)) this.#logged.delete(node);
+    for (const node of this.#unlinkedSinceMs.keys())
+      if (!source.current()?.nodes.has(node)) this.#unlinkedSinceMs.delete(node);
+    this.check();
+    for (const group of leaders.groups) group.advance();
+  }
+
+  /** Call this in each heartbeat round. */
+  noteRound(): void {
+    this.owed.noteRound(this.#deps.leaders.groups);
+    this.check();
+  }
+
+  /** Requests the changes that are due. */
+  check(): void {
+    const drops: SetDrop[] = [];
+    const joins: SetJoin[] = [];
+    for (const { group } of this.#marks) group.hasFailedFollower = false;
+    for (const marks of this.#marks) {
+      const failure = this.#findFailure(marks);
+      marks.group.hasFailedFollower ||= failure !== undefined;
+      const [reason, dropped] = failure ?? this.#findPlannedDrop(marks);
+      for (const { slot, replica } of dropped) {
+        const { table, slot: number, term } = slot.wanted;
+        if (isLeading(slot) && slot.isInheritanceSynced) drops.push([table, number, term, replica.id, reason]);
+      }
+      if (failure !== undefined) this.#logFailure(marks.node, reason);
+      else if (reason !== "stopping") for (const join of this.#listJoins(marks)) joins.push(join);
+    }
+    if (drops.length + joins.length > 0 && !this.#isStopping) this.#ask(drops, joins);
+  }
+
+  #findFailure({ group, node, all }: NodeMarks): readonly [DropReason, readonly Marked[]] | undefined {
+    const { clock, leader, source } = this.#deps;
+    const nowMs = clock.monotonicMs();
+    if (!leader.isLinked(node) && nowMs - this.#unlinkedSinceMs.getOrInsert(node, nowMs) >= UNLINKED_MS)
+      return ["unlinked", all];
+    const detectionMs = source.current()?.leases?.detectionMs ?? DEFAULT_DETECTION_MS;
+    const fault = this.owed.findFault(group, node, detectionMs);
+    if (fault === "stalled" || fault === "unwritable") return [fault, all];
+    const reason = fault ?? (this.#isFenced(node) ? "fenced" : undefined);
+    if (reason === undefined) return undefined;
+    const mode = reason === "copying" ? "copying" : "disconnected";
+    const faulty = all.filter(
+      ({ slot, replica }) => leader.followersOf(slot.log)?.get(replica.id)?.track.mode === mode,
+    );
+    // Only a member of every slot can take over a `Together` table, so there is no use in keeping the other slots.
+    return faulty[0] && [reason, faulty[0].slot.wanted.isTogether ? all : faulty];
+  }
+
+  #findPlannedDrop({ node, all, leaving }: NodeMarks): readonly [DropReason, readonly Marked[]] {
+    return this.#deps.isStopping(node) ? ["stopping", all] : ["moved", leaving];
+  }
+
+  /** Whether a failover has revoked the node's lease, and the node has not applied the topology that ended it. */
+  #isFenced(node: NodeId): boolean {
+    const { source, grants } = this.#deps;
+    return !mayHoldLease(source.current()?.leases, node, grants.epochOf(node) || Number.POSITIVE_INFINITY);
+  }
+
+  /** Returns the awaited followers that have reached their join points. Those of a `Together` table join at once. */
+  #listJoins({ awaited }: NodeMarks): SetJoin[] {
+    const joins: SetJoin[] = [];
+    for (const marked of awaited) {
+      const { slot, replica } = marked;
+      const point = this.#findJoinPoint(marked);
+      if (point !== undefined && slot.hasAcknowledged(replica.id, point.index))
+        joins.push([slot.wanted.table, slot.wanted.slot, point.term, replica.id, point.epoch]);
+    }
+    return joins.length < awaited.length && awaited[0]?.slot.wanted.isTogether ? [] : joins;
+  }
+
+  #findJoinPoint({ slot, replica: { id, awaitedEpoch } }: Marked): JoinPoint | undefined {
+    const { table, slot: number, term } = slot.wanted;
+    if (!isLeading(slot) || !slot.isOpened || awaitedEpoch === undefined) return undefined;
+    const known = this.#joinPoints.get(id);
+    if (known?.term === term && known.epoch === awaitedEpoch) return known;
+    const kept = this.#deps.manager.kept?.assignments.get(table)?.[number]?.replicas.find((one) => one.id === id);
+    if (kept?.awaitedEpoch !== awaitedEpoch) return undefined;
+    const point = { term, epoch: awaitedEpoch, index: slot.log.appendedIndex };
+    this.#joinPoints.set(id, point);
+    return point;
+  }
+
+  #ask(drops: readonly SetDrop[], joins: readonly SetJoin[]): void {
+    this.#isDue = this.#isAsking;
+    if (this.#isAsking) return;
+    this.#isAsking = true;
+    const changes = { drops: drops.slice(0, MAX_SET_CHANGES), joins: joins.slice(0, MAX_SET_CHANGES) };
+    void this.#deps.manager.changeSets(changes).then(() => {
+      this.#isAsking = false;
+      if (this.#isDue) this.check();
+    });
+  }
+
+  #logFailure(node: NodeId, reason: DropReason): void {
+    if (this.#logged.has(node) || this.#isStopping) return;
+    this.#logged.set(node, reason);
+    const { logger, source } = this.#deps;
+    const name = source.current()?.nodes.get(node)?.name ?? node;
+    logger.warn(
+      { node: name, reason },
+      "a follower has failed; writes wait until the manager drops it from the in-sync set",
+    );
+  }
+}
+
+function isLeading({ log, wanted, state }: SyncSlot): boolean {
+  return state === "led" && log.role === "leader" && log.term === wanted.term;
+}
