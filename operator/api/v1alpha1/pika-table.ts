@@ -23,7 +23,7 @@ import {
   secretKeyRef,
   withRules,
 } from "./fields.ts";
-import { TWO_REPLICAS_FAULT } from "./table/consistency.ts";
+import { findReplicationFault, TWO_REPLICAS_FAULT } from "./table/consistency.ts";
 import { DEFAULT_SLOTS, findDistributionFault } from "./table/distribution.ts";
 import { findKeyCountFault } from "./table/key-count.ts";
 import { findStandbyFaults, replicaOfSpec, STANDBY_SPEC_RULES } from "./table/replica-of.ts";
@@ -160,19 +160,27 @@ export const tableSpec = z
       .describe(
         "Number of replicas of each slot, including the leader. Defaults to 2, or to 1 in a cluster with one node. A consistent table defaults to 3 and cannot have 2.",
       ),
+    replication: z
+      .enum(["Synchronous", "Asynchronous"])
+      .optional()
+      .describe(
+        "Synchronous acknowledges a write once the leader has synced it to disk and every in-sync follower has it. Asynchronous acknowledges it at once, and can lose it in a failure. Defaults to Synchronous. Below feature level 8, both run asynchronously. It can be changed.",
+      ),
     minInSyncReplicas: z
       .int()
       .min(0)
       .max(6)
       .optional()
       .describe(
-        "Number of followers that must have a write before it is acknowledged. With fewer followers in sync, writes are refused. Must be less than replicas. Defaults to 0. It has no effect in a consistent table.",
+        "With fewer in-sync followers than this, a synchronous table refuses writes. Must be less than replicas. Defaults to 0. It excludes replication Asynchronous, and has no effect in a consistent table.",
       ),
     consistency: z
-      .enum(["Asynchronous", "Consistent"])
-      .default("Asynchronous")
+      .enum(["Asynchronous", "Consistent"], {
+        error: "must be Consistent, or be left out. To choose between Synchronous and Asynchronous, set replication",
+      })
+      .optional()
       .describe(
-        "Asynchronous acknowledges a write once the leader has it. Consistent waits until a majority of the replicas has synced it, and lets the replicas elect their leader. It can be changed.",
+        "Consistent acknowledges a write once a majority of the replicas has synced it, and lets the replicas elect their leader. Asynchronous is the same as leaving the field out: replication then decides, and defaults to Synchronous. It can be changed.",
       ),
     distribution: z
       .enum(["Hash", "Range"])
@@ -243,7 +251,7 @@ export const tableSpec = z
       .enum(["Spread", "Together"])
       .optional()
       .describe(
-        "Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader. Defaults to Spread. It can be changed while the table is asynchronous.",
+        "Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader. Defaults to Spread. It can be changed unless the table is consistent.",
       ),
     placement: z
       .strictObject({
@@ -293,6 +301,8 @@ export const pikaTable = z
   .superRefine(({ spec }, context) => {
     const fault = findDistributionFault(spec) ?? findKeyCountFault(spec);
     if (fault) context.addIssue({ code: "custom", path: ["spec", ...fault.field.split(".")], message: fault.message });
+    const ofMode = findReplicationFault(spec);
+    if (ofMode) context.addIssue({ code: "custom", path: ["spec", "replication"], message: ofMode });
     for (const { path, message } of findStandbyFaults(spec))
       context.addIssue({ code: "custom", path: ["spec", ...path], message });
   });

@@ -13,7 +13,7 @@ import type { OptionTable } from "../../../node/base/options.ts";
 import { isSameData } from "../../../node/base/plain-data.ts";
 import type { RestoreSource } from "../../../node/meta/tables/restore-source.ts";
 import type { ClientRouting } from "../../../node/meta/topology/topology.ts";
-import { failoverOf, minInSyncOf } from "../../api/v1alpha1/cluster/failover.ts";
+import { failoverOf } from "../../api/v1alpha1/cluster/failover.ts";
 import { heldLevelOf } from "../../api/v1alpha1/cluster/held-level.ts";
 import { findLevelFaults } from "../../api/v1alpha1/cluster/level-faults.ts";
 import { findConfigFault, liveConfigOf, startFlagsOf } from "../../api/v1alpha1/cluster/node-config.ts";
@@ -63,8 +63,8 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf>, KeyLayo
   readonly name: string;
   readonly replicas: number;
   readonly minInSyncReplicas?: number | undefined;
-  /** Absent for an asynchronous table. */
   readonly consistency?: "Consistent";
+  readonly replication?: "Synchronous" | "Asynchronous";
   readonly clientRouting: ClientRouting;
   readonly connectionSecret?: string;
   readonly connectionSecretOmitsSsl?: true;
@@ -360,7 +360,8 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
       ...(connectionSecret ? { connectionSecret } : {}),
       ...(spec.connectionSecretOmitsSsl && { connectionSecretOmitsSsl: true }),
       ...(isConsistent && { consistency: "Consistent" }),
-      ...minInSyncOf(spec),
+      ...(spec.replication && { replication: spec.replication }),
+      ...(minInSyncReplicas > 0 && { minInSyncReplicas }),
       ...placed,
       ...(restore && { restore }),
       ...(spec.restore && { restoreSource: sourceOfRestore(spec.restore, nameOfTable(located.object)) }),

@@ -5,7 +5,7 @@
 
 import { isDeepStrictEqual } from "node:util";
 import type { PutTableRequest, TableReply, TableSpec } from "../../../node/meta/api/manager-api.ts";
-import { minInSyncOf } from "../../api/v1alpha1/cluster/failover.ts";
+import { modeFieldsOf } from "../../api/v1alpha1/table/consistency.ts";
 import { keyLayoutOf } from "../../api/v1alpha1/table/distribution.ts";
 import { findQuotaHold, type SizedTable } from "../../api/v1alpha1/table/eviction-guard.ts";
 import { tablePlacementOf } from "../../api/v1alpha1/table/placement.ts";
@@ -139,15 +139,14 @@ export class LocalTables {
 
 /** Builds the table spec that is sent to the manager. For a standby, pass the result through `declareLocalStandby`. */
 export function specOfTable(table: LocalTable, hashPassword: (password: string) => string): TableSpec {
-  const { replicas, consistency = "Asynchronous", clientRouting, password } = table;
+  const { replicas, clientRouting, password } = table;
   const passwordHashes = hashPasswords([password, table.previousPassword], hashPassword);
   return {
     ...keyLayoutOf(table),
     replicas,
-    consistency,
     clientRouting,
     passwordHashes,
-    ...minInSyncOf(table),
+    ...modeFieldsOf(table),
     ...tablePlacementOf(table),
     ...table.features,
     ...(table.restore && { restore: true }),

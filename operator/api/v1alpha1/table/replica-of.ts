@@ -79,7 +79,7 @@ export type ReplicaOfSpec = z.infer<typeof replicaOfSpec>;
 
 const NOT_WITH_RESTORE = "cannot be combined with spec.replicaOf, which fills the table itself: remove one";
 const AFTER_PROMOTION = "set it together with spec.replicaOf.promote, or later";
-const STAYS_ASYNCHRONOUS = `cannot be Consistent in a standby, which logs only what its source has logged: ${AFTER_PROMOTION}`;
+const IS_NOT_CONSISTENT = `cannot be Consistent in a standby, which logs only what its source has logged: ${AFTER_PROMOTION}`;
 const HAS_NO_SIZE_QUOTA = `cannot be set in a standby, which must hold all that its source has: ${AFTER_PROMOTION}`;
 
 const MAY_WRITE = "!has(self.replicaOf) || has(self.replicaOf.promote)";
@@ -88,7 +88,7 @@ export const STANDBY_SPEC_RULES: readonly ValidationRule[] = [
   { rule: "!has(self.replicaOf) || !has(self.restore)", message: `spec.restore ${NOT_WITH_RESTORE}` },
   {
     rule: `${MAY_WRITE} || !has(self.consistency) || self.consistency != 'Consistent'`,
-    message: `spec.consistency ${STAYS_ASYNCHRONOUS}`,
+    message: `spec.consistency ${IS_NOT_CONSISTENT}`,
   },
   {
     rule: `${MAY_WRITE} || !has(self.quota) || !has(self.quota.maxBytes)`,
@@ -103,14 +103,14 @@ export const STANDBY_SPEC_RULES: readonly ValidationRule[] = [
 export function findStandbyFaults(spec: {
   readonly replicaOf?: ReplicaOfSpec | undefined;
   readonly restore?: unknown;
-  readonly consistency: string;
+  readonly consistency?: string | undefined;
   readonly quota?: { readonly maxBytes?: string | undefined } | undefined;
 }): { readonly path: readonly string[]; readonly message: string }[] {
   if (!spec.replicaOf) return [];
   const follows = spec.replicaOf.promote === undefined;
   return [
     ...(spec.restore ? [{ path: ["restore"], message: NOT_WITH_RESTORE }] : []),
-    ...(follows && spec.consistency === "Consistent" ? [{ path: ["consistency"], message: STAYS_ASYNCHRONOUS }] : []),
+    ...(follows && spec.consistency === "Consistent" ? [{ path: ["consistency"], message: IS_NOT_CONSISTENT }] : []),
     ...(follows && spec.quota?.maxBytes ? [{ path: ["quota", "maxBytes"], message: HAS_NO_SIZE_QUOTA }] : []),
   ];
 }

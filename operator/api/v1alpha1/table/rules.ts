@@ -2,7 +2,7 @@
 
 import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS, SORT_REMEDY } from "../../../../node/meta/tables/split-keys.ts";
 import { RESOURCE_NAME_RULE, type ValidationRule } from "../fields.ts";
-import { TWO_REPLICAS_FAULT } from "./consistency.ts";
+import { CONSISTENT_IS_NOT_ASYNCHRONOUS, MIN_IN_SYNC_IS_NOT_ASYNCHRONOUS, TWO_REPLICAS_FAULT } from "./consistency.ts";
 import {
   KEYS_NEED_RANGE,
   NEEDS_NEW_TABLE,
@@ -19,6 +19,7 @@ import { APPROXIMATE_HAS_NO_ORDER, APPROXIMATE_HAS_NO_RANGES, APPROXIMATE_HAS_NO
 const TABLE_NAME = "has(self.spec.tableName) && self.spec.tableName != '' ? self.spec.tableName : self.metadata.name";
 
 const IS_CONSISTENT = "(has(self.consistency) && self.consistency == 'Consistent')";
+const IS_ASYNCHRONOUS = "(has(self.replication) && self.replication == 'Asynchronous')";
 const IS_RANGE = "(has(self.distribution) && self.distribution == 'Range')";
 const IS_APPROXIMATE = "(has(self.keyCount) && self.keyCount == 'Approximate')";
 const LEADERS = "(has(self.leaders) ? self.leaders : 'Spread')";
@@ -152,10 +153,15 @@ export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
     rule: `!${IS_CONSISTENT} || !has(self.replicas) || self.replicas != 2`,
     message: `spec.replicas ${TWO_REPLICAS_FAULT}`,
   },
+  { rule: `!${IS_ASYNCHRONOUS} || !${IS_CONSISTENT}`, message: `spec.replication ${CONSISTENT_IS_NOT_ASYNCHRONOUS}` },
+  {
+    rule: `!${IS_ASYNCHRONOUS} || !has(self.minInSyncReplicas) || self.minInSyncReplicas == 0`,
+    message: `spec.replication ${MIN_IN_SYNC_IS_NOT_ASYNCHRONOUS}`,
+  },
   {
     rule: `!${ofOld(IS_CONSISTENT)} || ${LEADERS} == ${ofOld(LEADERS)}`,
     message:
-      "spec.leaders cannot be changed in a consistent table: set spec.consistency to Asynchronous, wait until the table is Ready, and then change it",
+      "spec.leaders cannot be changed in a consistent table: remove spec.consistency, wait until the table is Ready, and then change it",
   },
 ];
 

@@ -4,9 +4,8 @@ import { assert } from "../../../../node/base/assert.ts";
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
 import type { TableDeclaration, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { describeReadOnly } from "../../../../node/meta/tables/read-only.ts";
-import { minInSyncOf } from "../../../api/v1alpha1/cluster/failover.ts";
 import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
-import { DEFAULT_CONSISTENT_REPLICAS } from "../../../api/v1alpha1/table/consistency.ts";
+import { DEFAULT_CONSISTENT_REPLICAS, modeFieldsOf } from "../../../api/v1alpha1/table/consistency.ts";
 import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../../api/v1alpha1/table/distribution.ts";
 import { hasHeardNodes } from "../../../api/v1alpha1/table/eviction-guard.ts";
 import { findKeyCountChange, findKeyCountFault } from "../../../api/v1alpha1/table/key-count.ts";
@@ -99,11 +98,11 @@ function holdBack(
   const fault = passwordFault ?? capacityFault;
   if (!fault) return { spec: wanted, fault };
   assert(stored !== undefined, "a table with such a fault is not created");
-  const { passwordHashes, replicas, consistency, minInSyncReplicas } = stored;
-  // The three replication fields constrain each other, so all keep their stored values.
+  const { passwordHashes, replicas, consistency, replication, minInSyncReplicas } = stored;
+  // The four replication fields constrain each other, so all keep their stored values.
   const kept = {
     ...(passwordFault && { passwordHashes }),
-    ...(capacityFault && { replicas, consistency, minInSyncReplicas }),
+    ...(capacityFault && { replicas, consistency, replication, minInSyncReplicas }),
   };
   return { spec: dropAbsent({ ...wanted, ...kept }) as DeclaredSpec, fault };
 }
@@ -280,10 +279,9 @@ function requestOf(observation: TableObservation, passwordHashes: string[]): Tab
     spec: {
       ...keyLayoutOf(spec),
       replicas: spec.replicas ?? defaultReplicasOf(spec),
-      consistency: spec.consistency,
       clientRouting: spec.clientRouting,
       passwordHashes,
-      ...minInSyncOf(spec),
+      ...modeFieldsOf(spec),
       ...tablePlacementOf(spec),
     },
   };
@@ -293,7 +291,7 @@ function requestOf(observation: TableObservation, passwordHashes: string[]): Tab
 function defaultReplicasOf({ consistency, minInSyncReplicas }: TableObservation["spec"]): number | null {
   // Ask for enough replicas to satisfy `minInSyncReplicas`. On a single node the managers would choose one replica, and the table
   // would then refuse all writes.
-  return consistency === "Asynchronous" && minInSyncReplicas ? minInSyncReplicas + 1 : null;
+  return consistency !== "Consistent" && minInSyncReplicas ? minInSyncReplicas + 1 : null;
 }
 
 function isApplied(known: TableReply, { owner, generation, spec }: TableDeclaration): boolean {
