@@ -7,6 +7,7 @@
  */
 
 import type { ReplicaId } from "../ids.ts";
+import { hasSetMembers } from "./in-sync-set.ts";
 import type { SlotAssignment } from "./topology.ts";
 
 /** Returns the target replica of the slot's move while it is still a learner, and otherwise undefined. */
@@ -22,9 +23,15 @@ export function uncountedOf(slot: SlotAssignment): ReplicaId | undefined {
   return joiningOf(slot) ?? slot.move?.from;
 }
 
-/** Returns the replica that the slot's move removes, unless its replacement has yet to become a member of the in-sync set. */
-export function leavingOf({ move, replicas }: SlotAssignment): ReplicaId | undefined {
-  return move?.to === undefined || replicas.some(({ id, isSetMember }) => id === move.to && isSetMember)
-    ? move?.from
-    : undefined;
+/**
+ * Returns the replica that the slot's move removes, once the in-sync set can do without it. That needs two things:
+ * - Its replacement, if it has one, is a set member.
+ * - Two set members stay, unless the slot keeps only one replica.
+ */
+export function leavingOf(slot: SlotAssignment): ReplicaId | undefined {
+  const { move, replicas } = slot;
+  if (move === undefined) return undefined;
+  const members = replicas.filter(({ id, isSetMember }) => isSetMember && id !== move.from);
+  if (move.to !== undefined && !members.some(({ id }) => id === move.to)) return undefined;
+  return !hasSetMembers(slot) || members.length >= Math.min(2, replicas.length - 1) ? move.from : undefined;
 }

@@ -4,9 +4,9 @@
  */
 
 import type { RestartSafetyReply, SlotCounts, StatusReply } from "../../../node/meta/api/manager-api.ts";
-import type { NodeId } from "../../../node/meta/ids.ts";
+import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import { listDynamic } from "../../../node/meta/tables/table-users.ts";
-import { uncountedOf } from "../../../node/meta/topology/slot-moves.ts";
+import { leavingOf, uncountedOf } from "../../../node/meta/topology/slot-moves.ts";
 import type { Consistency, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { votersOf } from "../../../node/meta/topology/voters.ts";
 import type { TableFacts } from "../../diagnosis/facts.ts";
@@ -14,6 +14,7 @@ import { canSpare, consensusOf, hasElectedLeader, isIntact, lacksMajority } from
 import { isLost } from "../failover/core/lost-slots.ts";
 import { type ClusterState, isAwaitingSource, type Observations, type TableRecord } from "./cluster-state.ts";
 import { isReplicaInSync } from "./plan.ts";
+import { isFullCopy, usesSet } from "./set-standing.ts";
 import { isInPlacement } from "./table-nodes.ts";
 import { areTogether } from "./together.ts";
 
@@ -22,7 +23,7 @@ const MAX_BLOCKERS = 100;
 
 /**
  * Counts a table's slots by health. A leader counts as healthy once its node has reported that it leads in the slot's term.
- * A follower counts as healthy while it is in sync.
+ * A follower counts as healthy while it is in sync, and in a synchronous table only as a member of the in-sync set.
  */
 export function countSlots(state: ClusterState, record: TableRecord, observed: Observations): SlotCounts {
   const slots = state.assignments.get(record.table.id);
@@ -39,13 +40,19 @@ export function countSlots(state: ClusterState, record: TableRecord, observed: O
       if (lacksMajority(slot, observed)) counts.withoutMajority = (counts.withoutMajority ?? 0) + 1;
       continue;
     }
-    const inSync = slot.replicas.filter((replica, i) => i === slot.leader || isReplicaInSync(replica, observed));
-    if (inSync.length < record.table.replicas) counts.underReplicated++;
-    const counted = slot.move ? inSync.filter(({ id }) => id !== uncountedOf(slot)) : inSync;
+    const inSync = slot.replicas.filter((replica, i) => i === slot.leader || isFullCopy(slot, replica, observed));
+    const awaitsSet = record.table.synchrony !== undefined && !usesSet(slot);
+    if (inSync.length < record.table.replicas || awaitsSet) counts.underReplicated++;
+    const counted = slot.move ? inSync.filter(({ id }) => id !== departingOf(slot)) : inSync;
     if (Math.max(1, counted.length) <= (record.table.minInSyncReplicas ?? 0) && isLed(slot, observed))
       counts.refusingWrites = (counts.refusingWrites ?? 0) + 1;
   }
   return counts;
+}
+
+/** The replica that must not be relied on, because a move may drop it at any moment. */
+function departingOf(slot: SlotAssignment): ReplicaId | undefined {
+  return usesSet(slot) ? leavingOf(slot) : uncountedOf(slot);
 }
 
 export function isLed(slot: SlotAssignment, observed: Observations): boolean {
@@ -200,12 +207,13 @@ function restartBlocker(
     if (!canSpare(slot, node, observed)) return "no majority of its voters would be left in sync";
     return slot.consensus === "on" ? undefined : "its table is changing its consistency";
   }
-  const inSync = others.filter((replica) => isReplicaInSync(replica, observed)).length;
-  const counted = others.filter((replica) => replica.id !== uncountedOf(slot) && isReplicaInSync(replica, observed));
+  const inSync = others.filter((replica) => isFullCopy(slot, replica, observed));
+  const counted = inSync.filter(({ id }) => id !== departingOf(slot));
   if (minInSync > 0 && counted.length <= minInSync) return "fewer followers than minInSyncReplicas would be left";
   const leader = slot.replicas[slot.leader];
   // Restarting a follower is safe once the slot's leader serves. Before that, the leader may be fetching entries from this node.
   // If this node went down then, the leader would start to serve without those entries.
   if (leader?.node !== node && isLed(slot, observed)) return undefined;
-  return inSync > 0 ? undefined : "no other replica is alive and in sync";
+  if (usesSet(slot)) return counted.length > 0 ? undefined : "no other member of its in-sync set is alive and in sync";
+  return inSync.length > 0 ? undefined : "no other replica is alive and in sync";
 }

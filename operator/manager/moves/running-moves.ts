@@ -8,9 +8,11 @@ import { present } from "../../../node/base/assert.ts";
 import type { Blocker } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import { isBarred } from "../../../node/meta/lease-rules.ts";
+import { isMarked } from "../../../node/meta/topology/in-sync-set.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import type { VoterGate } from "../consensus/core/voter-gate.ts";
 import type { ClusterState } from "../core/cluster-state.ts";
+import { isOutsideSet, usesSet } from "../core/set-standing.ts";
 import { leaderNodeOf, type PlacedSlot } from "../core/slot-changes.ts";
 import { isLed } from "../core/status.ts";
 import { isAllowed } from "../core/table-nodes.ts";
@@ -18,7 +20,7 @@ import { changeGroups, type Group, nodeOf, type SlotChange } from "../core/toget
 import type { FailoverView } from "../failover/core/failover.ts";
 import { isInSyncNow, nameSuccessors } from "../failover/core/hand-overs.ts";
 import type { Warmings } from "../failover/warmings.ts";
-import { findMoving, finishMove, stageOf, undoMove } from "./core/move-marks.ts";
+import { abandonMove, findMoving, finishMove, isSourceNeeded, stageOf, undoMove } from "./core/move-marks.ts";
 import { listNames } from "./core/plan-moves.ts";
 import { type FailedMove, MAX_FAILURES } from "./failed-moves.ts";
 import type { MoveProgress } from "./progress.ts";
@@ -119,7 +121,7 @@ export class RunningMoves {
       if (view.nowMs - sinceMs < OVERDUE_MS || !isLed(slot, view)) return [];
       const behind = slot.replicas.filter(
         (one) =>
-          one.id !== slot.move?.from && !one.isLearner && view.isAlive(one.node) && !isInSyncNow(slot, one, view),
+          one.id !== slot.move?.from && !one.isLearner && view.isAlive(one.node) && !hasCaughtUp(slot, one, view),
       );
       return behind.length === 0 ? [] : [{ from: nodeOf(slot, slot.move?.from), behind }];
     });
@@ -175,19 +177,25 @@ export class RunningMoves {
       // Roll the move back if its target is unreachable and that blocks writes.
       // Once the copy is done, the target counts towards `minInSyncReplicas` in place of the old replica.
       // If that setting requires every follower, no write succeeds until the old replica counts again.
+      // A slot with an in-sync set needs no rollback, because the old replica stays in the set or rejoins it.
       const isMissed =
         slot.consensus === undefined &&
+        !usesSet(slot) &&
         stageOf(slot) !== "copying" &&
         view.isAbsent(to) &&
         record.table.replicas - 1 === record.table.minInSyncReplicas;
       if (reason !== undefined || isMissed || isUnwanted || this.#isLongDown(to, view)) return undoMove;
     }
+    // A slot has one move at a time, so a move that waits for a dead node would block that node's drain for ever.
+    const isGivenUp = (node: NodeId) => !view.isAlive(node) && !isAllowed(record, state.nodes.get(node)?.node);
+    if (group.some((placed) => waitsOnlyFor(placed.slot, isGivenUp))) return abandonMove;
     return group.every((placed) => this.#mayRemove(state, placed, view)) ? finishMove : undefined;
   }
 
   #failureOf(state: ClusterState, slot: SlotAssignment, view: FailoverView): string | undefined {
     if (lacksEligibleSuccessor(state, slot)) return undefined;
-    const isStalled = stageOf(slot) !== "removing" && this.#deps.progress.idleMs >= MAX_WAIT_MS;
+    const isJoining = slot.replicas.some((one) => one.id === slot.move?.to && isOutsideSet(slot, one));
+    const isStalled = (stageOf(slot) !== "removing" || isJoining) && this.#deps.progress.idleMs >= MAX_WAIT_MS;
     const areAlive = [leaderNodeOf(slot), nodeOf(slot, slot.move?.to)].every((node) => node && view.isAlive(node));
     const learner = slot.replicas.find(({ id, isLearner }) => isLearner && id === slot.move?.to);
     if (isStalled && areAlive) {
@@ -205,6 +213,9 @@ export class RunningMoves {
     const { term, index, sinceMs = view.nowMs } = this.#departures.get(slot.move?.from) ?? {};
     if (index === undefined || term !== slot.term || view.nowMs - sinceMs < LINGER_MS || !isLed(slot, view))
       return false;
+    // Only the leader can tell when a drop from the in-sync set is safe, so wait until it has asked for the old replica's drop.
+    const isAwaited = (replica: Replica) => replica.id === slot.move?.from && isMarked(replica);
+    if (slot.consensus === undefined && slot.replicas.some(isAwaited)) return false;
     // Whether a replica's log has reached `index`. The leader always passes, because its reported index can go down.
     // A leader whose log has only the initial entry first reports index 1, and then index 0 once it serves.
     const hasIndex = ({ id }: Replica) =>
@@ -212,7 +223,7 @@ export class RunningMoves {
     // Do not count a replica whose node is unreachable or has its lease revoked.
     // The node may have died since it last reported being in sync.
     const hasAll = (replica: Replica) =>
-      isInSyncNow(slot, replica, view) &&
+      hasCaughtUp(slot, replica, view) &&
       hasIndex(replica) &&
       !view.isAbsent(replica.node) &&
       !isBarred(state.settings.leases, replica.node);
@@ -256,6 +267,16 @@ export class RunningMoves {
   #isLongDown(node: NodeId, view: FailoverView): boolean {
     return view.nowMs - (view.reportOf(node)?.lastHeardMs ?? this.#deps.electedMs) >= MAX_WAIT_MS;
   }
+}
+
+/** Whether the move's old replica must stay in the in-sync set only because replicas on the given nodes are outside it. */
+function waitsOnlyFor(slot: SlotAssignment, isGiven: (node: NodeId) => boolean): boolean {
+  const outside = slot.replicas.filter((replica) => isOutsideSet(slot, replica));
+  return isSourceNeeded(slot) && outside.every(({ id, node }) => id !== slot.move?.to && isGiven(node));
+}
+
+function hasCaughtUp(slot: SlotAssignment, replica: Replica, view: FailoverView): boolean {
+  return isInSyncNow(slot, replica, view) && !isOutsideSet(slot, replica);
 }
 
 /** Returns the nodes that keep a replica of the slot after its move. */

@@ -2,11 +2,11 @@
 
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
-import type { Replica } from "../../../../node/meta/topology/topology.ts";
+import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { makeFinding } from "../../../diagnosis/finding.ts";
 import { countOf, formatSeconds, joinNames, nameTables } from "../../../diagnosis/wording.ts";
 import type { ClusterState, Observations, ObservedBacklog } from "../../core/cluster-state.ts";
-import { isReplicaInSync } from "../../core/plan.ts";
+import { isFullCopy } from "../../core/set-standing.ts";
 import { findSlots, type PlacedSlot } from "../../core/slot-changes.ts";
 import { isLed } from "../../core/status.ts";
 import { commonNodes, groupSlots } from "../../core/together.ts";
@@ -40,15 +40,16 @@ export function findBacklogFaults(state: ClusterState, view: BacklogView): Findi
  * Slots whose followers are down, starting or missing are left out, because other findings and alerts report those.
  */
 export function listWithoutSuccessor(state: ClusterState, view: BacklogView): PlacedSlot[] {
-  const isLate = (replica: Replica) =>
-    isReplicaInSync(replica, view)
+  const isLate = (slot: SlotAssignment, replica: Replica) =>
+    isFullCopy(slot, replica, view)
       ? findLongBacklog(replica, view) !== undefined
       : view.isAlive(replica.node) &&
         view.nowMs - (view.reportOf(replica.node)?.readySinceMs ?? view.nowMs) >= CATCH_UP_MS;
-  const canTakeOver = (replica: Replica) => isReplicaInSync(replica, view) && !isLate(replica);
-  const late = findSlots(state, (slot) => followersOf({ slot }).some(isLate) && isLed(slot, view));
+  const listTakers = ({ slot }: PlacedSlot) =>
+    followersOf({ slot }).filter((replica) => isFullCopy(slot, replica, view) && !isLate(slot, replica));
+  const late = findSlots(state, (slot) => followersOf({ slot }).some((one) => isLate(slot, one)) && isLed(slot, view));
   return groupSlots(state, late)
-    .filter((group) => commonNodes(group, (placed) => followersOf(placed).filter(canTakeOver)).length === 0)
+    .filter((group) => commonNodes(group, listTakers).length === 0)
     .flat();
 }
 

@@ -28,6 +28,7 @@ import {
   withEntry,
 } from "../../core/cluster-state.ts";
 import { isReplicaInSync, loadsOf } from "../../core/plan.ts";
+import { isOutsideSet } from "../../core/set-standing.ts";
 import { changeSlots, findSlots, leaderNodeOf, ledBy, type PlacedSlot, slotsLedBy } from "../../core/slot-changes.ts";
 import { isLed } from "../../core/status.ts";
 import { changeGroups, commonNodes, type Group, groupSlots, handingTo, nodeOf } from "../../core/together.ts";
@@ -64,7 +65,9 @@ export class Takers {
 
   /** The followers that may take the slot in an optional hand-over: those of `inSyncOf` that have no replay backlog. */
   of(slot: SlotAssignment): Replica[] {
-    return this.inSyncOf(slot).filter((replica) => replayMsOf(replica, this.#view) <= PROMPT_REPLAY_MS);
+    return this.inSyncOf(slot).filter(
+      (replica) => !isOutsideSet(slot, replica) && replayMsOf(replica, this.#view) <= PROMPT_REPLAY_MS,
+    );
   }
 
   /** The in-sync followers that may take the slot. Empty while the leader is not serving, or a hand-over is already running. */

@@ -6,6 +6,7 @@ import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts"
 import { canSpare } from "../../consensus/core/majorities.ts";
 import { type ClusterState, isRetired, type Observations } from "../../core/cluster-state.ts";
 import { chooseSuccessor, isAhead } from "../../core/plan.ts";
+import { usesSet } from "../../core/set-standing.ts";
 import { findSlots, type PlacedSlot } from "../../core/slot-changes.ts";
 
 /** The node's replica counts for each table that it holds, highest count first. */
@@ -25,9 +26,10 @@ export function holdingsOf(state: ClusterState, node: NodeId): TableHolding[] {
 }
 
 /**
- * Returns the slots of asynchronous tables that could lose writes if this node's data were discarded.
+ * Returns the slots that could lose writes if this node's data were discarded. Consistent tables are left out.
  * A slot is safe if another live node has a replica that is in sync, or that has reached this node's last reported log position.
  * The second test is needed because no follower is in sync while its leader is down.
+ * If the slot has an in-sync set, that other replica must instead be a member that is not suspect.
  */
 export function findUnsafeSlots(state: ClusterState, node: NodeId, observed: Observations): PlacedSlot[] {
   const isSafe = (slot: SlotAssignment) => {
@@ -36,6 +38,8 @@ export function findUnsafeSlots(state: ClusterState, node: NodeId, observed: Obs
     return slot.replicas.some((replica) => {
       const position = observed.positionOf(replica.id);
       if (replica.node === node || position === undefined || !observed.isAlive(replica.node)) return false;
+      if (usesSet(slot))
+        return replica.isSetMember === true && position.state !== REPLICA_COPYING && !observed.isSuspect?.(replica);
       if (position.state === REPLICA_IN_SYNC) return true;
       return position.state !== REPLICA_COPYING && lost !== undefined && !isAhead(lost, position);
     });

@@ -2,14 +2,17 @@
  * Applies the stages of a move to a slot's assignment (docs/decisions/0032-moves.md). Pure.
  * Invariant: a replica is dropped at once only if it cannot have acknowledged any write.
  * Every other replica first goes through the `removing` stage, in which the remaining replicas catch up.
+ * In that stage, the leader of a synchronous table also has the replica dropped from the in-sync set.
  */
 
 import { present } from "../../../../node/base/assert.ts";
 import type { NodeId, ReplicaId } from "../../../../node/meta/ids.ts";
-import { joiningOf } from "../../../../node/meta/topology/slot-moves.ts";
+import { isMarked } from "../../../../node/meta/topology/in-sync-set.ts";
+import { joiningOf, leavingOf } from "../../../../node/meta/topology/slot-moves.ts";
 import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import type { ClusterState } from "../../core/cluster-state.ts";
 import { keepReplicas, ReplicaIdSource } from "../../core/placement.ts";
+import { usesSet } from "../../core/set-standing.ts";
 import { changeSlots, findSlots, type PlacedSlot } from "../../core/slot-changes.ts";
 import { changeGroups, nodeOf, replicaOn } from "../../core/together.ts";
 import type { PlannedMove } from "./table-balance.ts";
@@ -60,13 +63,26 @@ export function finishMove(slot: SlotAssignment): SlotAssignment {
 
 /** Starts to roll back the slot's move. The slot must have no hand-over in progress. */
 export function undoMove(slot: SlotAssignment): SlotAssignment {
-  const { move, ...unmarked } = slot;
-  if (move?.to === undefined) return unmarked;
-  return stageOf(slot) === "copying" ? without(slot, move.to) : { ...slot, move: { from: move.to } };
+  const { move } = slot;
+  if (move?.to === undefined) return abandonMove(slot);
+  const isAwaited = slot.replicas.some((replica) => replica.id === move.to && isMarked(replica));
+  return stageOf(slot) === "copying" && !isAwaited ? without(slot, move.to) : { ...slot, move: { from: move.to } };
+}
+
+/** Ends the slot's move and keeps all its replicas. The next plan chooses the surplus one again. */
+export function abandonMove({ move: _, ...slot }: SlotAssignment): SlotAssignment {
+  return slot;
+}
+
+/** Whether the move's old replica stays in the in-sync set, because too few of the other replicas are members. */
+export function isSourceNeeded(slot: SlotAssignment): boolean {
+  const isMember = slot.replicas.some(({ id, isSetMember }) => id === slot.move?.from && isSetMember);
+  return isMember && usesSet(slot) && leavingOf(slot) === undefined;
 }
 
 export function canBeCancelled(slot: SlotAssignment): boolean {
-  return slot.move?.to !== undefined && slot.successor === undefined && stageOf(slot) !== "removing";
+  if (slot.move?.to === undefined || slot.successor !== undefined) return false;
+  return stageOf(slot) !== "removing" || isSourceNeeded(slot);
 }
 
 /** Rolls back the moves that have not started their hand-over. With `from`, only moves off that node are rolled back. */

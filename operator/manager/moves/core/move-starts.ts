@@ -13,7 +13,7 @@ import type { FailoverView } from "../../failover/core/failover.ts";
 import { isInSyncNow, Takers } from "../../failover/core/hand-overs.ts";
 import { isBeingReplaced } from "../../replacement/core/replacement-marks.ts";
 import type { MoveView } from "./move-layout.ts";
-import { addedTo, findChanging, findMoving, slotsOf, stageOf } from "./move-marks.ts";
+import { addedTo, findChanging, findMoving, isSourceNeeded, slotsOf, stageOf } from "./move-marks.ts";
 import { listNames } from "./plan-moves.ts";
 import type { PlannedMove } from "./table-balance.ts";
 
@@ -80,10 +80,17 @@ export function mayBegin(slot: SlotAssignment, { from, to }: PlannedMove, view: 
     return false;
   if (slot.consensus !== undefined && slot.consensus !== "on") return false;
   if (to !== undefined) return slot.replicas.length < MAX_REPLICAS && !replicaOn(slot, to);
+  if (isNeededInSet(slot, from)) return false;
   // A replica may be removed if at least one other replica is in sync.
   // Requiring all others to be in sync would deadlock. Unhealthy replicas are removed first, so with two of them, each would wait
   // for the other.
   return slot.replicas.some((replica) => replica.node !== from && isInSyncNow(slot, replica, view));
+}
+
+/** Whether the slot's in-sync set cannot spare the replica on `node`. */
+function isNeededInSet(slot: SlotAssignment, node: NodeId): boolean {
+  const replica = replicaOn(slot, node);
+  return replica !== undefined && isSourceNeeded({ ...slot, move: { from: replica.id } });
 }
 
 /**
@@ -144,7 +151,12 @@ export function explainWaits(
   };
   for (const move of planned) {
     const slots = state.assignments.get(move.table) ?? [];
-    for (let i = move.slot; i < move.slot + move.slotCount; i++) noteLeaderWait(move.from, present(slots[i], "a slot"));
+    for (let i = move.slot; i < move.slot + move.slotCount; i++) {
+      const slot = present(slots[i], "a slot");
+      noteLeaderWait(move.from, slot);
+      if (move.to === undefined && isNeededInSet(slot, move.from))
+        for (const { node } of slot.replicas) if (node !== move.from) noteWait(move.from, node);
+    }
   }
   for (const { slot } of findChanging(state)) {
     const from = nodeOf(slot, slot.move?.from);

@@ -232,7 +232,8 @@ export class TableBalance {
 
   #fixUnit(unit: number, surplusCount: number): void {
     const { stuck } = this.shortfall;
-    for (let left = surplusCount; left > 0; left--) this.#move(this.#worstFirst(unit)[0] as number, NO_NODE, "need");
+    for (let left = surplusCount; left > 0; left--)
+      this.#move(this.#worstFirst(unit, true)[0] as number, NO_NODE, "need");
     for (const cell of this.#worstFirst(unit)) {
       const from = at(this.#layout.cells, cell);
       const to = this.#findTarget(cell, this.#allowed[from] ? this.#costOf(cell) - 1 : ANY_COST);
@@ -245,16 +246,18 @@ export class TableBalance {
    * Ranks the replicas of a slot or `Together` table, starting with the best candidate for a move or removal.
    * Returns them as indexes into `cells`.
    */
-  #worstFirst(unit: number): number[] {
+  #worstFirst(unit: number, isRemoval = false): number[] {
     const { cells, width, slots } = this.#layout;
     const { replicas = [], leader } = slots[unit] ?? {};
     const own = replicas.map((_, i) => unit * width + i).filter((cell) => cells[cell] !== NO_NODE);
     const isWanted = (cell: number) => Number(this.#allowed[at(cells, cell)]);
     const isWhole = (cell: number) => Number(this.#fleet.isUp[at(cells, cell)] && !replicas[cell % width]?.isLearner);
+    const isSetMember = (cell: number) => Number(replicas[cell % width]?.isSetMember === true);
     return own.sort(
       (a, b) =>
         isWanted(a) - isWanted(b) ||
         isWhole(a) - isWhole(b) ||
+        (isRemoval ? isSetMember(a) - isSetMember(b) : 0) ||
         this.#costOf(b) - this.#costOf(a) ||
         Number(a % width === leader) - Number(b % width === leader) ||
         this.#compare(at(cells, b), at(cells, a)),

@@ -14,7 +14,7 @@ import { votersOf } from "../../../../node/meta/topology/voters.ts";
 import type { Explanation } from "../../../diagnosis/finding.ts";
 import { countOf, joinNames, nameTables } from "../../../diagnosis/wording.ts";
 import { type ClusterState, type NodeRecord, withEntry } from "../../core/cluster-state.ts";
-import { isReplicaInSync } from "../../core/plan.ts";
+import { isFullCopy, usesSet } from "../../core/set-standing.ts";
 import { findSlots, leaderNodeOf, type PlacedSlot } from "../../core/slot-changes.ts";
 import { isLed } from "../../core/status.ts";
 import { nodeOf, replicaOn } from "../../core/together.ts";
@@ -108,9 +108,11 @@ export function isDiskDispensable(
   const { id, name } = record.node;
   if (!isBeingReplaced(record) || view.isAlive(id) || !view.outage.down.has(id) || view.outage.isWide) return false;
   if (findUnled(state, id, view).length > 0 || slotsNeedingVote(state, id, view).length > 0) return false;
+  // A new leader has its predecessor dropped only after syncing the log that it inherited. Until then, this disk may be needed.
+  if (findSlots(state, (slot) => usesSet(slot) && replicaOn(slot, id)?.isSetMember === true).length > 0) return false;
   const open = findSlots(state, (slot) => replicaOn(slot, id) !== undefined).filter(({ table, slot }) => {
     const counted = slot.consensus === undefined ? slot.replicas : votersOf(slot);
-    const others = counted.filter((replica) => replica.node !== id && isReplicaInSync(replica, view));
+    const others = counted.filter((replica) => replica.node !== id && isFullCopy(slot, replica, view));
     return others.length < (state.tables.get(table)?.table.replicas ?? 1);
   });
   const isCopying = ({ slot }: PlacedSlot) => nodeOf(slot, slot.move?.from) === id && stageOf(slot) === "copying";

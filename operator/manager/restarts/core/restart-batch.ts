@@ -13,11 +13,11 @@
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { countNeededPromises } from "../../../../node/meta/lease-rules.ts";
 import { FIT } from "../../../../node/meta/reports/fitness.ts";
-import type { Replica } from "../../../../node/meta/topology/topology.ts";
+import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { isIntact } from "../../consensus/core/majorities.ts";
 import { type ClusterState, memberIds, type Observations, unfitnessOf } from "../../core/cluster-state.ts";
 import { locate } from "../../core/locations.ts";
-import { isReplicaInSync } from "../../core/plan.ts";
+import { isFullCopy } from "../../core/set-standing.ts";
 import { isLed, judgeRestart } from "../../core/status.ts";
 import { wantsTogether } from "../../core/together.ts";
 import { findSlowSuccessors } from "./slow-successors.ts";
@@ -144,13 +144,14 @@ function findNeighbours(state: ClusterState): ReadonlyMap<NodeId, ReadonlySet<No
  * Learners are ignored, because they may still be copying.
  */
 function findWeakNodes(state: ClusterState, observed: Observations): ReadonlySet<NodeId> {
-  const isSound = (replica: Replica) =>
+  const isSound = (slot: SlotAssignment, replica: Replica) =>
     replica.isLearner === true ||
-    (isReplicaInSync(replica, observed) && isIntact(replica, observed) && unfitnessOf(replica.node, observed) === FIT);
+    (isFullCopy(slot, replica, observed) && isIntact(replica, observed) && unfitnessOf(replica.node, observed) === FIT);
   const weak = new Set<NodeId>();
   for (const slots of state.assignments.values()) {
     for (const slot of slots) {
-      if (!isLed(slot, observed) || !slot.replicas.every(isSound)) for (const { node } of slot.replicas) weak.add(node);
+      if (!isLed(slot, observed) || !slot.replicas.every((replica) => isSound(slot, replica)))
+        for (const { node } of slot.replicas) weak.add(node);
     }
   }
   return weak;
