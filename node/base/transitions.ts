@@ -34,6 +34,8 @@ export const TRANSITIONS = [
   { name: "heartbeatWithoutGrant", introducedIn: "0.8.0" },
   /** The managers' list of events has no `isStored`, which is always true. 0.7.0 refuses a list without that field. */
   { name: "eventsWithoutIsStored", introducedIn: "0.8.0" },
+  /** A table is synchronous unless its spec opts out, and its slots have in-sync sets. 0.7.0 can neither decode nor keep them. */
+  { name: "synchronousTables", introducedIn: "0.8.0" },
 ] as const;
 
 export type Transition = (typeof TRANSITIONS)[number]["name"];

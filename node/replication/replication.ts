@@ -225,6 +225,7 @@ export class Replication {
       leader: this.leader,
       follower: this.follower,
       own: stopRecords && { startId: stopRecords.startId, records: new StopRecords({ ...stopRecords, host, logger }) },
+      isSuspect: (replica) => this.suspects.has(replica),
       onAnnounced: () => this.setChanges.stop(),
       onPeerStopping: () => this.setChanges.check(),
     });

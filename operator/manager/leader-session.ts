@@ -37,6 +37,7 @@ import { migrate, needsMigration } from "./core/migration.ts";
 import { planState } from "./core/plan.ts";
 import { isWhole, type TableLoad } from "./core/status.ts";
 import { Executor } from "./executor.ts";
+import { findCompleteInSet } from "./failover/core/complete-followers.ts";
 import { acceptLoss } from "./failover/core/lost-slots.ts";
 import { HandOverGrace } from "./failover/hand-over-grace.ts";
 import { Incidents } from "./failover/incidents.ts";
@@ -45,6 +46,7 @@ import { type Failover, Leadership } from "./failover/leadership.ts";
 import type { FindStall, ProbeLiveness } from "./failover/liveness-probe.ts";
 import { Setbacks } from "./failover/setbacks.ts";
 import { HeartbeatBook } from "./heartbeats.ts";
+import { InSyncSets } from "./in-sync/in-sync-sets.ts";
 import type { EventStep } from "./insight/core/event-log.ts";
 import { Insight } from "./insight/insight.ts";
 import { LevelRaiser } from "./level-raiser.ts";
@@ -130,6 +132,7 @@ export class LeaderSession {
   readonly found: FoundTopologies;
   readonly rebuilder: Rebuilder;
   readonly leadership: Leadership;
+  readonly sets: InSyncSets;
   readonly consensus: ConsensusReconciler;
   readonly mover: Mover;
   readonly replacer: NodeReplacer;
@@ -208,18 +211,7 @@ export class LeaderSession {
       heartbeats: this.heartbeats,
       isEarly: () => this.liveness.isEarly,
     });
-    this.leadership = new Leadership({
-      ...deps,
-      token: options.token,
-      executor: this.#executor,
-      heartbeats: this.heartbeats,
-      observed: this.observed,
-      isOutdated: (state) => this.found.isAwaited(state),
-      onFailover: (failover) => {
-        this.incidents.noteFailover(failover);
-        deps.onFailover?.(failover);
-      },
-    });
+    this.leadership = this.#makeLeadership(deps);
     const viewOf = (state: ClusterState) => this.leadership.viewOf(state);
     this.consensus = new ConsensusReconciler({
       ...deps,
@@ -230,6 +222,7 @@ export class LeaderSession {
       isOutdated: (state) => this.found.isAwaited(state),
       onHandedOver: () => this.leadership.noteHandedOver(),
     });
+    this.sets = this.#makeSets();
     const gateOf = (state: ClusterState) => this.consensus.gateOf(state);
     const { warmings } = this.leadership;
     this.mover = new Mover({ ...deps, heartbeats: this.heartbeats, warmings, viewOf, gateOf });
@@ -247,6 +240,32 @@ export class LeaderSession {
       archiverLevel: () => this.backups.archiverLevel,
       managerLevels: deps.managerLevels,
       isHealthy: (state) => this.storeFault === undefined && this.unheard.length === 0 && this.#isWhole(state),
+    });
+  }
+
+  #makeLeadership(deps: SessionDeps): Leadership {
+    return new Leadership({
+      ...deps,
+      token: this.options.token,
+      executor: this.#executor,
+      heartbeats: this.heartbeats,
+      observed: this.observed,
+      isOutdated: (state) => this.found.isAwaited(state),
+      isEarly: () => this.liveness.isEarly,
+      onFailover: (failover) => {
+        this.incidents.noteFailover(failover);
+        deps.onFailover?.(failover);
+      },
+    });
+  }
+
+  #makeSets(): InSyncSets {
+    return new InSyncSets({
+      ...this.#deps,
+      executor: this.#executor,
+      observed: this.observed,
+      viewOf: (state) => this.leadership.viewOf(state),
+      knowsLeader: (state, node) => this.leadership.knowsLeader(state, node),
     });
   }
 
@@ -435,15 +454,18 @@ export class LeaderSession {
         const confirmed = isSettled ? this.readOnly.plan(state, clock.wallMs()) : state;
         const located = this.mover.machines.record(this.backups.plan(this.#level.raise(confirmed, startMs)));
         const elected = this.consensus.plan(state, this.restarts.release(state, located), isSettled);
-        const placed = planState(this.leadership.plan(elected, isSettled), {
+        const led = this.leadership.plan(elected, isSettled);
+        const view = this.leadership.viewOf(state);
+        const placed = planState(led, {
           ...this.observed,
           nowMs: clock.wallMs(),
           isFenced: this.leadership.fencesOf(state),
+          listComplete: (slot) => findCompleteInSet(state, slot, view),
           mayPlace: isSettled && !this.restarts.isStopping,
           disks: this.mover.disksOf(state),
         });
-        const next = this.consensus.planVoters(state, this.mover.plan(state, placed, isSettled), isSettled);
-        const view = this.leadership.viewOf(state);
+        const marked = this.sets.plan(this.mover.plan(state, placed, isSettled), isSettled);
+        const next = this.consensus.planVoters(state, marked, isSettled);
         this.disks.watch(state, { nowMs: view.nowMs, loads: this.#tableLoads.read(state, view) });
         this.insight.watch(state, view);
         this.pressure.watch(state, view.nowMs);

@@ -33,6 +33,7 @@ import type { LeadPauses } from "./failover/lead-pauses.ts";
 import type { Leadership } from "./failover/leadership.ts";
 import type { Setbacks } from "./failover/setbacks.ts";
 import type { HeartbeatBook } from "./heartbeats.ts";
+import type { InSyncSets } from "./in-sync/in-sync-sets.ts";
 import type { Insight } from "./insight/insight.ts";
 import type { Liveness } from "./liveness.ts";
 import type { Mover } from "./moves/mover.ts";
@@ -53,6 +54,7 @@ interface SessionParts {
   readonly pauses: LeadPauses;
   readonly rebuilder: Rebuilder;
   readonly setbacks: Setbacks;
+  readonly sets: InSyncSets;
   readonly shown: HandOverGrace;
   change(change: (state: ClusterState) => ClusterState): Promise<ClusterState>;
 }
@@ -144,19 +146,19 @@ export class NodeReports {
   }
 
   heartbeat(request: HeartbeatRequest): ApiReply {
-    const { consensus, heartbeats, incidents, insight, leadership, mover, options } = this.#parts;
+    const { consensus, heartbeats, incidents, insight, leadership, mover, options, sets } = this.#parts;
     const nowMs = this.#deps.clock.monotonicMs();
     const state = this.#deps.loaded();
     const record = state.nodes.get(request.nodeId);
     // An old node that kept running through a migration must register again, which refuses it.
     const isCurrent = record?.startId === request.startId && record.maxFeatureLevel >= state.settings.featureLevel;
     const isMember = isCurrent && record.node.state !== "retired";
-    const hasElections = isMember && consensus.hasElectionUpdate(request);
+    const hasUpdate = isMember && (consensus.hasElectionUpdate(request) || sets.hasUpdate(state, request));
     const isComplete = isMember && heartbeats.heartbeat(request, nowMs);
     if (isMember) incidents.noteHeartbeat(record.node.name, request);
     const hasCopied = isMember && mover.noteHeartbeat(request, nowMs);
     const hasWarmed = isMember && leadership.warmings.orders.hasDone(request.nodeId);
-    if (hasWarmed || ((hasCopied || hasElections) && this.#deps.isPlanningCheap())) void this.#deps.requestPlan();
+    if (hasWarmed || ((hasCopied || hasUpdate) && this.#deps.isPlanningCheap())) void this.#deps.requestPlan();
     if (isMember) this.#replaceUsedTerms(request);
     if (isMember && request.isReady) this.#noteServed(request, nowMs);
     if (isMember && (request.peers.some(isUnresponsive) || request.promises?.length)) leadership.scheduleCheck();

@@ -479,6 +479,9 @@ const slotCountsSchema = z.object({
 });
 export type SlotCounts = z.infer<typeof slotCountsSchema>;
 
+const tableModeSchema = z.enum(["Asynchronous", "Synchronous", "Consistent"]);
+export type TableMode = z.infer<typeof tableModeSchema>;
+
 export const tableReplySchema = z.object({
   id: tableIdSchema,
   name: tableNameSchema,
@@ -496,6 +499,13 @@ export const tableReplySchema = z.object({
   isReady: z.boolean(),
   /** Whether all slots already share the same nodes and leader. Present only if `spec.leaders` is Together. */
   isTogether: z.boolean().optional(),
+  /**
+   * The mode whose promise the table keeps now. Unless it is consistent, a table is asynchronous below feature level 8, during a
+   * restore, and as a standby.
+   */
+  mode: tableModeSchema.optional(),
+  /** The mode that the table is changing to. Present only while it differs from `mode`, and `isReady` is false then. */
+  nextMode: tableModeSchema.optional(),
   /** The consistency that is in effect. Present only while it differs from `spec.consistency`. */
   presentConsistency: consistencySchema.optional(),
   /**

@@ -14,7 +14,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import { MAX_POSITIONS, type StopRecordReport } from "../../meta/api/manager-api.ts";
-import type { NodeId } from "../../meta/ids.ts";
+import type { NodeId, ReplicaId } from "../../meta/ids.ts";
 import { FOLLOWER_LAG_MS } from "../../meta/lease-rules.ts";
 import { isMarked } from "../../meta/topology/in-sync-set.ts";
 import type { TopologySource } from "../../meta/topology/source.ts";
@@ -64,6 +64,8 @@ export interface CleanStopDeps {
   readonly leader: Pick<ReplicationLeader, "lags" | "onProgress">;
   readonly follower: Pick<ReplicationFollower, "gate">;
   readonly manager: Pick<ManagerPort, "heartbeatNow">;
+  /** Whether the replica's log may have lost acknowledged writes. */
+  readonly isSuspect?: (replica: ReplicaId) => boolean;
   /** Called when this node announces its stop. */
   readonly onAnnounced?: () => void;
   /** Called when a peer has announced its stop. */
@@ -91,7 +93,7 @@ export class CleanStop {
   #announcedMs: number | undefined;
   #peersUntilMs = 0;
   #notice: Stopping | undefined;
-  /** The replicas that were not torn at the end of `drain`. Only their final positions are sent. */
+  /** The replicas that were neither torn nor suspect at the end of `drain`. Only their final positions are sent. */
   #whole: readonly WantedReplica[] = [];
 
   constructor(deps: CleanStopDeps) {
@@ -177,7 +179,9 @@ export class CleanStop {
       await this.#waitUntil(this.#announcedMs + SIGNAL_SKEW_MS, () => !partners.values().some(runs));
       await this.#waitUntil(this.#peersUntilMs, () => !this.#hasPeerAt("announced"));
     }
-    this.#whole = this.#listReplicas().filter(({ table, slot }) => {
+    this.#whole = this.#listReplicas().filter(({ table, slot, replica, hasSetMembers }) => {
+      // A stop record lets a follower outside the in-sync set take over, so it must not come from a log that lacks writes.
+      if (hasSetMembers && this.#deps.isSuspect?.(replica)) return false;
       const log = host.find(table, slot);
       return log !== undefined && !follower.gate.isTorn(log);
     });

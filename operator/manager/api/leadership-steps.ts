@@ -11,7 +11,7 @@ import type {
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
 import { type ClusterState, findNode, findTable, unfitnessOf } from "../core/cluster-state.ts";
-import { changeSlots, ledBy } from "../core/slot-changes.ts";
+import { changeSlots } from "../core/slot-changes.ts";
 import { isLed } from "../core/status.ts";
 import { LONG_REPLAY_MS, replayMsOf } from "../failover/core/backlogs.ts";
 import {
@@ -22,6 +22,7 @@ import {
   slotsToReplace,
 } from "../failover/core/failover.ts";
 import { countRelief, nameSuccessors, relieveNode } from "../failover/core/hand-overs.ts";
+import { ledAfterLoss } from "../in-sync/core/set-starts.ts";
 import type { LeaderSession } from "../leader-session.ts";
 import { epochFault } from "../moves/core/node-steps.ts";
 import type { Question } from "./answers.ts";
@@ -189,7 +190,7 @@ function askLeader(state: ClusterState, replacement: Replacement, view: Failover
   const slots = slotsToReplace(state, replacement);
   const waiting = slots.filter(({ slot }) => replacement.acceptsLoss && !isLed(slot, view));
   return changeSlots(nameSuccessors(state, { slots, to: replacement.to }, view), waiting, ({ slot }) => ({
-    ...ledBy(slot, slot.replicas[slot.leader]?.id, view),
+    ...ledAfterLoss(slot, slot.replicas[slot.leader]?.id, view),
     acceptsLoss: true,
   }));
 }

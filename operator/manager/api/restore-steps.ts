@@ -37,6 +37,8 @@ export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): P
   const next = change ? await session.change((current) => withRestoreStep(current, step.table, change)) : state;
   const changed = next.tables.get(step.table);
   if (changed === undefined) return fault("NotFound", "the table was deleted");
+  // A synchronous table holds its first writes back until the planner has given its sets members.
+  if (record.table.isRestoring && changed.table.synchrony) await session.plan();
   const isSeenByNodes = step.action !== "report" && step.action !== "state";
   const isApplied = !isSeenByNodes || (await waitForNodes(call, ({ knownEpoch }) => knownEpoch >= next.epoch));
   const reply: RestoreStepReply = { state: restoreStateOf(changed), isApplied };

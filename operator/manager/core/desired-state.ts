@@ -21,7 +21,7 @@ import { findSourceFault } from "../../../node/meta/tables/restore-source.ts";
 import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
 import { listDeclared } from "../../../node/meta/tables/table-users.ts";
 import type { TopologyTable } from "../../../node/meta/topology/topology.ts";
-import { TWO_REPLICAS_FAULT } from "../../api/v1alpha1/table/consistency.ts";
+import { findReplicationFault, TWO_REPLICAS_FAULT } from "../../api/v1alpha1/table/consistency.ts";
 import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../api/v1alpha1/table/distribution.ts";
 import { findKeyCountChange, findKeyCountFault } from "../../api/v1alpha1/table/key-count.ts";
 import { EVICTION_NEEDS_LIMIT } from "../../api/v1alpha1/table/rules.ts";
@@ -147,7 +147,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   const spec = toStoredSpec(requested);
   const ofStandby = findStandbyFault(spec, current);
   if (ofStandby) return { ok: false, fault: ofStandby };
-  const unworkable = layoutFault(requested) ?? replicasFault(spec) ?? quotaFault(spec);
+  const unworkable = layoutFault(requested) ?? replicationFault(spec) ?? replicasFault(spec) ?? quotaFault(spec);
   if (unworkable) return unworkable;
   const ofUsers = findDeclaredFault(state, name, spec.users) ?? (current ? undefined : findLoginClash(state, name));
   if (ofUsers) return { ok: false, fault: ofUsers };
@@ -177,6 +177,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
     owner === current.owner &&
     generation === current.generation &&
     spec.restore === current.spec.restore &&
+    spec.replication === current.spec.replication &&
     isSameData(spec.replicaOf, current.spec.replicaOf) &&
     isSameData(sourced.restoreSource, current.restoreSource) &&
     isSameData(spec.users, current.spec.users);
@@ -244,6 +245,11 @@ function fieldsForNodes(state: ClusterState, spec: TableSpec, before?: TopologyT
 function quotaFault({ quota }: TableSpec): DesiredResult | undefined {
   if ((quota?.evictionPolicy ?? "noeviction") === "noeviction" || quota?.maxBytes !== undefined) return undefined;
   return refuse("BadRequest", `quota.evictionPolicy ${EVICTION_NEEDS_LIMIT}`, "spec.quota.evictionPolicy");
+}
+
+function replicationFault(spec: TableSpec): DesiredResult | undefined {
+  const fault = findReplicationFault(spec);
+  return fault === undefined ? undefined : refuse("BadRequest", `replication ${fault}`, "spec.replication");
 }
 
 function replicasFault({ consistency, replicas, minInSyncReplicas = 0 }: TableSpec): DesiredResult | undefined {

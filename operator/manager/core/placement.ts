@@ -12,6 +12,7 @@
 import { assert, present } from "../../../node/base/assert.ts";
 import { type NodeId, type ReplicaId, replicaId } from "../../../node/meta/ids.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
+import { asLearned, withLeaderMarked } from "../in-sync/core/set-marks.ts";
 import { colocationCost, type Location } from "./locations.ts";
 import type { TableRoom } from "./room-ledger.ts";
 
@@ -258,7 +259,6 @@ function repairSlot(slot: SlotAssignment, context: RepairContext): SlotAssignmen
   // Do not change a slot's replicas until its hand-over has finished or been abandoned.
   if (slot.successor !== undefined) return slot;
   if (slot.consensus !== undefined) return repairLearners(slot, context);
-  const hasGone = slot.replicas.some(({ node }) => !input.isMember(node));
   if (slot.replicas.length > 0 && slot.replicas.every(({ node }) => !input.isMember(node))) {
     return slot.leader === -1 ? slot : { ...slot, leader: -1 };
   }
@@ -269,15 +269,16 @@ function repairSlot(slot: SlotAssignment, context: RepairContext): SlotAssignmen
     // No replica can lead yet, so leave the slot without a leader and keep its replica list.
     // The lost replica is replaced later, in the change that sets the new leader.
     if (chosen === -1) return slot.leader === -1 ? slot : { ...slot, leader: -1 };
-    const replicas = slot.replicas.map((one, i) =>
-      i === chosen && one.id === slot.move?.to ? { id: one.id, node: one.node } : one,
-    );
-    led = { ...slot, replicas, leader: chosen, term: Math.max(slot.term, input.reportedTerm(slot)) + 1 };
+    const replicas = slot.replicas.map((one, i) => (i === chosen && one.id === slot.move?.to ? asLearned(one) : one));
+    const term = Math.max(slot.term, input.reportedTerm(slot)) + 1;
+    led = withLeaderMarked({ ...slot, replicas, leader: chosen, term });
   } else if (input.reportedTerm(slot) > slot.term && input.isAlive(leader.node)) {
     // A replica has seen a later term, as after a metadata restore. Raise the term, or that replica would follow no leader.
     led = { ...slot, term: input.reportedTerm(slot) + 1 };
   }
-  if (hasGone) led = keepReplicas(led, (replica) => input.isMember(replica.node));
+  // A lost set member stays until the leader has it dropped. A suspect leader would otherwise serve without its writes.
+  const isKept = ({ node, isSetMember }: Replica) => input.isMember(node) || isSetMember === true;
+  if (!led.replicas.every(isKept)) led = keepReplicas(led, isKept);
   const wanted = input.replicas + Number(led.move?.to !== undefined);
   if (led.replicas.length < wanted) return addMissing(led, { wanted, had: slot.replicas.length }, context);
   return led;

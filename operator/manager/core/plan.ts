@@ -5,12 +5,16 @@
  */
 
 import { present } from "../../../node/base/assert.ts";
-import { REPLICA_COPYING, REPLICA_IN_SYNC } from "../../../node/meta/api/manager-api.ts";
+import { REPLICA_COPYING, REPLICA_IN_SYNC, type TableMode } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import { MAX_REPLICAS } from "../../../node/meta/topology/assignment-codec.ts";
+import { hasSetMembers } from "../../../node/meta/topology/in-sync-set.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { DEFAULT_CONSISTENT_REPLICAS } from "../../api/v1alpha1/table/consistency.ts";
 import { consensusOf } from "../consensus/core/majorities.ts";
+import { listCompleteMembers } from "../in-sync/core/promotion.ts";
+import { markReplicas } from "../in-sync/core/set-marks.ts";
+import { resetSynchrony, wantedModeOf } from "../in-sync/core/table-mode.ts";
 import {
   type ClusterState,
   isAwaitingSource,
@@ -26,7 +30,12 @@ import { NodeLoads, placeTable, ReplicaIdSource, repairTable } from "./placement
 import { type DiskView, RoomLedger } from "./room-ledger.ts";
 import { chooseHome, isAllowed } from "./table-nodes.ts";
 
-export interface PlanContext extends Observations {
+export interface SuccessorView extends Observations {
+  /** Lists the replicas of a slot with set members that have every acknowledged write. The default considers only the members. */
+  readonly listComplete?: (slot: SlotAssignment) => readonly Replica[];
+}
+
+export interface PlanContext extends SuccessorView {
   /** Milliseconds since 1970. */
   readonly nowMs: number;
   /** Whether the retired node certainly holds no lease any more (leases.ts). */
@@ -149,10 +158,20 @@ function placeTables(state: ClusterState, context: PlanContext): ClusterState {
       isTogether,
       isInterleaved,
     }).map((slot) => withFittestLeader(slot, context));
-    const isConsistent = table.consistency === "Consistent";
-    assignments.set(table.id, isConsistent ? slots.map((slot) => ({ ...slot, consensus: "on" })) : slots);
+    const mode = wantedModeOf(state, record);
+    assignments.set(
+      table.id,
+      slots.map((slot) => inFirstMode(slot, mode)),
+    );
   }
-  return { ...state, assignments, counters: { ...state.counters, nextReplicaId: ids.next } };
+  const placed: ClusterState = { ...state, assignments, counters: { ...state.counters, nextReplicaId: ids.next } };
+  return waiting.reduce((next, { table }) => resetSynchrony(next, table.id), placed);
+}
+
+/** A new slot has no writes that a replica could lack, so all its replicas start as voters or as set members. */
+function inFirstMode(slot: SlotAssignment, mode: TableMode): SlotAssignment {
+  if (mode === "Consistent") return { ...slot, consensus: "on" };
+  return mode === "Synchronous" ? markReplicas(slot, () => "member") : slot;
 }
 
 /**
@@ -209,11 +228,12 @@ function repairTables(state: ClusterState, context: PlanContext): ClusterState {
   return { ...state, assignments, counters: { ...state.counters, nextReplicaId: ids.next } };
 }
 
-type MemberObservations = Observations & { readonly isMember: (node: NodeId) => boolean };
+type MemberObservations = SuccessorView & { readonly isMember: (node: NodeId) => boolean };
 
 /**
  * Returns a function that chooses new leaders for the slots of a `Together` table, all on one node where possible.
- * It falls back to `choose` for a slot that this node cannot lead.
+ * It falls back to `choose` for a slot that this node cannot lead. A table with in-sync sets waits instead, if its slots share a
+ * follower's node, because different leaders could each have a part of a transaction.
  * The node need not have the longest log of every slot, because a new leader fetches missing entries from the other replicas.
  */
 function onOneNode(
@@ -222,12 +242,27 @@ function onOneNode(
   observed: MemberObservations,
 ): (slot: SlotAssignment) => number {
   let first: NodeId | undefined;
+  let bound: { readonly isShared: boolean; readonly node: NodeId | undefined } | undefined;
   return (slot) => {
     const best = choose(slot);
-    if (best >= 0) first ??= findWholeFollower(slots, observed) ?? slot.replicas[best]?.node;
-    const there = best < 0 ? -1 : chooseSuccessor(slot, (node) => node === first, observed);
+    if (best < 0) return best;
+    if (hasSetMembers(slot)) bound ??= findSharedFollower(slots, observed);
+    if (bound?.isShared) return slot.replicas.findIndex(({ node }) => node === bound?.node);
+    first ??= findWholeFollower(slots, observed) ?? slot.replicas[best]?.node;
+    const there = chooseSuccessor(slot, (node) => node === first, observed);
     return there < 0 ? best : there;
   };
+}
+
+/** Whether one node has a follower of each slot that has lost its leader, and which such node can lead them all. */
+function findSharedFollower(slots: readonly SlotAssignment[], observed: MemberObservations) {
+  const unled = slots.filter(
+    ({ replicas, leader }) => leader < 0 || !observed.isMember(replicas[leader]?.node as NodeId),
+  );
+  const follows = (node: NodeId) =>
+    unled.every(({ replicas }) => replicas.some((one) => one.node === node && !one.isLearner));
+  const isShared = unled[0]?.replicas.some(({ node }) => observed.isMember(node) && follows(node)) === true;
+  return { isShared, node: findWholeFollower(unled, observed) };
 }
 
 /**
@@ -257,12 +292,15 @@ function findWholeFollower(slots: readonly SlotAssignment[], observed: MemberObs
  * - The follower need not be in sync, because no follower is in sync without a leader.
  * - A follower that is copying a snapshot is never chosen.
  * - An empty follower is chosen only if all replicas were empty, including the lost leader.
+ *
+ * If the slot's in-sync set has members, one rule replaces these: the follower must be known to have every acknowledged write.
  */
 export function chooseSuccessor(
   slot: SlotAssignment,
   isMember: (node: NodeId) => boolean,
-  observed: Observations,
+  observed: SuccessorView,
 ): number {
+  if (hasSetMembers(slot)) return chooseComplete(slot, isMember, observed);
   const wasEmpty =
     slot.replicas.some(({ node }) => !isMember(node)) &&
     slot.replicas.every(({ id }) => observed.positionOf(id)?.index === 0);
@@ -281,6 +319,14 @@ export function chooseSuccessor(
     bestPosition = position;
   }
   return best;
+}
+
+function chooseComplete(slot: SlotAssignment, isMember: (node: NodeId) => boolean, observed: SuccessorView): number {
+  const indexOf = ({ id }: Replica) => observed.positionOf(id)?.index ?? 0;
+  const [chosen] = (observed.listComplete?.(slot) ?? listCompleteMembers(slot, observed))
+    .filter(({ node }) => isMember(node))
+    .toSorted((a, b) => unfitnessOf(a.node, observed) - unfitnessOf(b.node, observed) || indexOf(b) - indexOf(a));
+  return chosen === undefined ? -1 : slot.replicas.indexOf(chosen);
 }
 
 /** Whether the replica's node is alive and reports the replica as in sync. A leader is always reported as in sync. */

@@ -2,6 +2,7 @@
 
 import type { NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
+import { asLearned, withLeaderMarked } from "../in-sync/core/set-marks.ts";
 import type { ClusterState, Observations } from "./cluster-state.ts";
 import { highestTerm } from "./plan.ts";
 
@@ -73,13 +74,14 @@ export function changeSlots(
 /**
  * Starts a new term of the slot under `leader`, or without a leader if that is undefined.
  * Fields of the old term, such as `successor`, are cleared. A running move continues.
+ * If the in-sync set has members, the leader becomes one, so it must have every acknowledged write.
  */
 export function ledBy(slot: SlotAssignment, leader: ReplicaId | undefined, observed: Observations): SlotAssignment {
-  return {
+  return withLeaderMarked({
     term: Math.max(slot.term, highestTerm(slot, observed)) + 1,
     leader: slot.replicas.findIndex(({ id }) => id === leader),
-    replicas: slot.replicas.map((replica) => (replica.id === leader ? { id: leader, node: replica.node } : replica)),
+    replicas: slot.replicas.map((replica) => (replica.id === leader ? asLearned(replica) : replica)),
     ...(slot.move && { move: slot.move }),
     ...(slot.consensus && { consensus: slot.consensus }),
-  };
+  });
 }

@@ -12,6 +12,7 @@ import { votersOf } from "../../../node/meta/topology/voters.ts";
 import type { TableFacts } from "../../diagnosis/facts.ts";
 import { canSpare, consensusOf, hasElectedLeader, isIntact, lacksMajority } from "../consensus/core/majorities.ts";
 import { isLost } from "../failover/core/lost-slots.ts";
+import { describeMode } from "../in-sync/core/table-mode.ts";
 import { type ClusterState, isAwaitingSource, type Observations, type TableRecord } from "./cluster-state.ts";
 import { isReplicaInSync } from "./plan.ts";
 import { isFullCopy, usesSet } from "./set-standing.ts";
@@ -142,6 +143,7 @@ export function describeTable(
 ): TableFacts {
   const slots = countSlots(state, record, input.observed);
   const presentConsistency = findFormerMode(state, record);
+  const modes = describeMode(state, record);
   const dynamicUsers = listDynamic(record.table.users).map(({ name }) => name);
   return {
     id: record.table.id,
@@ -154,7 +156,12 @@ export function describeTable(
     slots,
     keys: input.load.keys,
     bytes: input.load.bytes,
-    isReady: slots.withLeader === slots.total && slots.underReplicated === 0 && presentConsistency === undefined,
+    isReady:
+      slots.withLeader === slots.total &&
+      slots.underReplicated === 0 &&
+      presentConsistency === undefined &&
+      !modes.nextMode,
+    ...modes,
     ...(presentConsistency && { presentConsistency }),
     ...(record.table.leaders === "Together" && {
       isTogether: areTogether(state.assignments.get(record.table.id) ?? []),

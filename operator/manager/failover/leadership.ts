@@ -14,12 +14,14 @@ import { REPLICA_IN_SYNC, type RegisterRequest } from "../../../node/meta/api/ma
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import { BOUND_MS, GRANT_MS, isBarred, mayHoldLease } from "../../../node/meta/lease-rules.ts";
 import { DISK_RECOVERY_MS } from "../../../node/meta/reports/disk-speed.ts";
+import { hasSetMembers } from "../../../node/meta/topology/in-sync-set.ts";
 import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { makeFinding } from "../../diagnosis/finding.ts";
 import { type ClusterState, isRetired, memberIds, type Observations } from "../core/cluster-state.ts";
 import { findSlots, leaderNodeOf } from "../core/slot-changes.ts";
 import type { Executor } from "../executor.ts";
 import type { HeartbeatBook } from "../heartbeats.ts";
+import { explainWaitingSets } from "../in-sync/core/set-findings.ts";
 import { LoadSpread } from "../leader-load/core/load-spread.ts";
 import { holdingsOf } from "../moves/core/holdings.ts";
 import {
@@ -39,7 +41,7 @@ import {
   settleMarks,
 } from "./core/hand-overs.ts";
 import { spreadLeaders } from "./core/leader-spread.ts";
-import { isFenced, type NodeReports, planLeases } from "./core/leases.ts";
+import { hasHeardVoters, isFenced, type NodeReports, planLeases } from "./core/leases.ts";
 import type { LossView } from "./core/loss-window.ts";
 import { relieveSlow, replaceStalled, type Stalls } from "./core/slow-disks.ts";
 import { explainWaitingLeaders } from "./core/waiting-leaders.ts";
@@ -61,6 +63,8 @@ export interface LeadershipDeps {
   readonly isLeading: () => boolean;
   /** Whether a node knows a later topology than the metadata, and is about to send it. */
   readonly isOutdated: (state: ClusterState) => boolean;
+  /** Whether this manager was elected so recently that a running node may not have found it yet. */
+  readonly isEarly: () => boolean;
   readonly onFailover: (failover: Failover) => void;
 }
 
@@ -71,7 +75,8 @@ export interface Failover {
   /** The names of the tables that the slots belong to. */
   readonly tables: readonly string[];
   /**
-   * The number of log entries that the failed node had and its successors lack.
+   * The number of log entries that the failed node had and its successors lack. Entries that were certainly never acknowledged
+   * are not counted.
    * Writes after the node's last report are unknown, and not counted.
    */
   readonly missingEntries: number;
@@ -161,11 +166,21 @@ export class Leadership {
     };
   }
 
+  /**
+   * Whether the metadata can be trusted to name the slots that the node leads.
+   * A newly elected manager cannot tell whether its metadata were restored from before a failover of that node.
+   */
+  knowsLeader(state: ClusterState, node: NodeId): boolean {
+    const { heartbeats, isEarly, isOutdated } = this.#deps;
+    if (isOutdated(state)) return false;
+    return !isEarly() || hasHeardVoters(state, node, (voter) => heartbeats.of(voter) !== undefined);
+  }
+
   /** Answers a node's request for a lease vote. Returns the vote's duration in ms, or 0 if it is refused. */
   grant(state: ClusterState, { nodeId, startId, epoch }: GrantRequest): number {
     const { heartbeats, clock, isLeading } = this.#deps;
     const isMember = state.nodes.get(nodeId)?.startId === startId && !isRetired(state, nodeId);
-    if (this.#deps.isOutdated(state)) return 0;
+    if (!this.knowsLeader(state, nodeId)) return 0;
     if (!isMember || !isLeading() || !mayHoldLease(state.settings.leases, nodeId, epoch)) return 0;
     heartbeats.grant(nodeId, GRANT_MS, clock.monotonicMs());
     return GRANT_MS;
@@ -250,7 +265,8 @@ export class Leadership {
   /** The findings for slots that wait for a node that is down. */
   findings(state: ClusterState): Finding[] {
     const view = this.viewOf(state);
-    return [...this.#explainFailed(state, view), ...(this.#isSettled ? explainWaitingLeaders(state, view) : [])];
+    const waiting = this.#isSettled ? [...explainWaitingLeaders(state, view), ...explainWaitingSets(state, view)] : [];
+    return [...this.#explainFailed(state, view), ...waiting];
   }
 
   #explainFailed(state: ClusterState, view: LossView): Finding[] {
@@ -339,7 +355,8 @@ export class Leadership {
     const moved = slots.filter(({ slot, now }) => now !== slot);
     for (const [id, its] of Map.groupBy(moved, ({ slot }) => formerLeaderOf(before, slot))) {
       const { node } = present(id && before.nodes.get(id), "a node that was replaced");
-      const missingEntries = its.reduce((sum, { slot, now }) => sum + Math.max(0, indexOf(slot) - indexOf(now)), 0);
+      const lossy = its.filter(({ slot, now }) => !hasSetMembers(slot) || now?.acceptsLoss);
+      const missingEntries = lossy.reduce((sum, { slot, now }) => sum + Math.max(0, indexOf(slot) - indexOf(now)), 0);
       const isDiskStalled = node.id === this.#stalled?.node;
       if (isDiskStalled) this.#lastStallFailover = { node: node.id, atMs: clock.monotonicMs() };
       logger.warn(

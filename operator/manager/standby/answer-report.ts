@@ -52,7 +52,7 @@ async function takeReport(
   for (const step of findReportEvents(name, before, standbys.statusOf(record))) session.insight.timeline.note(step);
   if (outcome.state === state) return;
   await session.change((current) => applyReport(current, id, heard).state);
-  if (isAwaitingSource(record)) await session.plan();
+  if (isAwaitingSource(record) || report.promoted) await session.plan();
 }
 
 /** Builds the reply to a replicator. Pass the latest state, so that the reply includes a promotion that was requested meanwhile. */

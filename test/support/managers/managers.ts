@@ -5,12 +5,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { SecretSource } from "../../../node/base/auth/cluster-secret.ts";
 import { randomHex } from "../../../node/base/auth/mac.ts";
-import { type Clock, SystemClock } from "../../../node/base/clock.ts";
+import { type Clock, every, SystemClock } from "../../../node/base/clock.ts";
 import type { OperatingError } from "../../../node/base/errors.ts";
 import { type Logger, silentLogger } from "../../../node/base/log.ts";
 import { Metrics } from "../../../node/base/metrics.ts";
 import type { TlsMaterial, TlsSource } from "../../../node/base/tls/credentials.ts";
 import { ManagerAgent } from "../../../node/member/manager-agent.ts";
+import { changedReplySchema } from "../../../node/meta/api/leadership-api.ts";
 import {
   type NodeLoad,
   REPLICA_COPYING,
@@ -27,9 +28,11 @@ import { EtcdMetadataStore } from "../../../operator/manager/store/etcd-store.ts
 import type { MetadataStore } from "../../../operator/manager/store/metadata-store.ts";
 import { waitFor } from "../wait-for.ts";
 import { tableSpec } from "./cluster-states.ts";
+import { listSetChanges } from "./set-requests.ts";
 
 /** A node that is silent for this long no longer counts as alive. */
 const ALIVE_MS = 1000;
+const HEARTBEAT_MS = 50;
 export const SECRET = "the cluster's secret";
 const clock = new SystemClock();
 
@@ -102,7 +105,7 @@ export class Playground {
         secrets: [SECRET],
         programVersion: "0.1.0",
         leaseTtlMs: 10_000,
-        heartbeatMs: 50,
+        heartbeatMs: HEARTBEAT_MS,
         aliveMs: ALIVE_MS,
         ...options,
       },
@@ -194,9 +197,27 @@ export class Playground {
     );
     const running: RunningNode = { agent, nodeId, directory, fatal, clusterId: over.clusterId };
     await agent.start();
-    this.defer(() => agent.stop());
+    const requests = every(clock, HEARTBEAT_MS, () => changeSets(running));
+    this.defer(async () => {
+      requests.cancel();
+      await agent.stop();
+    });
     return running;
   }
+}
+
+/** Asks to join the node's awaited followers, and to drop those that are retired or moved. The next call retries a failed one. */
+function changeSets({ agent, nodeId }: RunningNode): void {
+  const topology = agent.current();
+  const slots = [...(topology?.assignments ?? [])].flatMap(([table, its]) =>
+    its.map((slot, index) => ({ table, index, slot })),
+  );
+  const changes = listSetChanges(slots, nodeId, ({ node }) =>
+    topology?.nodes.get(node)?.state === "retired" ? "unlinked" : undefined,
+  );
+  if (changes === undefined) return;
+  const call = { schema: changedReplySchema, body: { ...agent.caller, ...changes } };
+  agent.ask("POST", "/v1/nodes/in-sync-sets", call).catch(() => {});
 }
 
 /** Reports every replica that the topology assigns to `node` as in sync. With `holdsCopies`, learners are still copying. */

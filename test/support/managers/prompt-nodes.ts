@@ -16,6 +16,7 @@ import { VirtualClock } from "../clocks/virtual-clock.ts";
 import { CLUSTER, nodeIdOf } from "../topology-arbitrary.ts";
 import { registerRequest, tableSpec } from "./cluster-states.ts";
 import { createLoneSession, HEARTBEAT_MS, KEYS } from "./lone-session.ts";
+import { listSetChanges } from "./set-requests.ts";
 
 /** The size that each slot reports. Such a slot counts as one full move, so `maxConcurrentMoves` limits the moves per epoch. */
 const SLOT_BYTES = 64 * 2 ** 20;
@@ -103,6 +104,8 @@ export class PromptNodes {
       const marked = changed.filter(({ slot }) => slot.successor !== undefined && leaderNodeOf(slot) === nodeId);
       const slots = marked.map(({ table, index, slot }): [typeof table, number, number] => [table, index, slot.term]);
       await this.session.leadership.noteSteppedDown({ nodeId, startId, slots });
+      const changes = listSetChanges(changed, nodeId);
+      if (changes) await this.session.sets.change({ nodeId, startId, ...changes });
     }
   }
 

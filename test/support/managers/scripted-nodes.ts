@@ -2,6 +2,7 @@
 
 import { present } from "../../../node/base/assert.ts";
 import { nextTurn } from "../../../node/base/clock.ts";
+import type { DropReason } from "../../../node/meta/api/leadership-api.ts";
 import {
   type ClusterSpec,
   type HeartbeatReply,
@@ -21,6 +22,7 @@ import type { FitnessReports } from "../../../node/meta/reports/fitness.ts";
 import type { ReplayBacklog } from "../../../node/meta/reports/replay-backlog.ts";
 import type { ThreadReport } from "../../../node/meta/reports/thread-report.ts";
 import { encodeTopology } from "../../../node/meta/topology/codec.ts";
+import type { Replica } from "../../../node/meta/topology/topology.ts";
 import { type ClusterState, toTopology } from "../../../operator/manager/core/cluster-state.ts";
 import { findSlots, leaderNodeOf, slotsLedBy } from "../../../operator/manager/core/slot-changes.ts";
 import type { Liveness, Stall } from "../../../operator/manager/failover/liveness-probe.ts";
@@ -32,8 +34,10 @@ import { findRoute } from "./find-route.ts";
 import { createLoneSession, KEYS } from "./lone-session.ts";
 import { MemoryMetadata, MemoryMetadataStore } from "./memory-metadata-store.ts";
 import { ScriptedElections } from "./scripted-elections.ts";
+import { listSetChanges } from "./set-requests.ts";
 
 const STEP_MS = 50;
+const UNLINKED_MS = 300;
 
 class ScriptedNode {
   readonly nodeId: NodeId;
@@ -45,6 +49,8 @@ class ScriptedNode {
   reachesManager = true;
   writesTopology = true;
   stepsDown = true;
+  /** Whether the node asks for the drops and joins of its followers. */
+  changesSets = true;
   /** Whether the node has registered but not yet started its replicas. It then reports itself as not ready. */
   isStarting = false;
   /** The log index that the node reports for each of its replicas. */
@@ -316,6 +322,9 @@ export class ScriptedNodes {
         .map((id) => [id, Math.max(0, (node.grantedMs.get(id) ?? 0) + BOUND_MS - nowMs)]),
     });
     node.orders = (body as HeartbeatReply).warmings ?? [];
+    const leads = node.changesSets && !node.isStarting;
+    const changes = leads && listSetChanges(slotsLedBy(state, nodeId), nodeId, (one) => this.#faultOf(node, one));
+    if (changes) await this.session.sets.change({ nodeId, startId, ...changes });
     const marked = slotsLedBy(state, nodeId).filter(
       ({ slot }) => node.stepsDown && slot.successor !== undefined && slot.consensus === undefined,
     );
@@ -325,6 +334,16 @@ export class ScriptedNodes {
       startId,
       slots: marked.map(({ table, index, slot }) => [table, index, slot.term]),
     });
+  }
+
+  #faultOf(leader: ScriptedNode, { node }: Replica): DropReason | "late" | undefined {
+    const follower = this.#nodes.find(({ nodeId }) => nodeId === node);
+    const silentMs = this.clock.monotonicMs() - (leader.heardMs.get(node) ?? 0);
+    if (follower === undefined || follower.pulse === "gone") return silentMs >= UNLINKED_MS ? "unlinked" : "late";
+    const isStalled = follower.pulse !== "busy" && silentMs >= (this.state.settings.leases?.detectionMs ?? 2000);
+    if (silentMs > 0) return isStalled ? "stalled" : "late";
+    if (follower.followerState === REPLICA_COPYING) return "copying";
+    return follower.isStarting || follower.followerState !== undefined ? "late" : undefined;
   }
 
   #backlogs({ nodeId, replayMs, leaderReplayMs, backlogAgeMs = 20_000 }: ScriptedNode): ReplayBacklog[] | undefined {

@@ -5,6 +5,7 @@ import {
   changedReplySchema,
   grantReplySchema,
   grantRequestSchema,
+  setChangesRequestSchema,
   steppedDownRequestSchema,
 } from "../../../../node/meta/api/leadership-api.ts";
 import {
@@ -95,6 +96,18 @@ export const MEMBER_ROUTES: readonly Route[] = [
     readOnly: "refused",
     run: async ({ session }, _query, body) => {
       const { clusterId, epoch } = await session.leadership.noteSteppedDown(body);
+      return answer({ clusterId, epoch });
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/v1/nodes/in-sync-sets",
+    summary: "A leader asks to drop followers from its slots' in-sync sets, and reports those that may become members.",
+    body: setChangesRequestSchema,
+    reply: changedReplySchema,
+    readOnly: "refused",
+    run: async ({ session }, _query, body) => {
+      const { clusterId, epoch } = await session.sets.change(body);
       return answer({ clusterId, epoch });
     },
   }),

@@ -11,6 +11,7 @@ import type { RestoreProgress, RestoreStepReply } from "../../../../node/meta/ap
 import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, type TableRecord, withEntry } from "../../core/cluster-state.ts";
+import { resetSynchrony } from "../../in-sync/core/table-mode.ts";
 
 /**
  * Whether the stored spec of the cluster is known to be up to date.
@@ -109,7 +110,7 @@ export function abortRestore(record: TableRecord): TableRecord {
   return { ...withMarks(record, { isArchived: false, isRestoring: false }), restore: withoutReport(record) };
 }
 
-/** Applies a restore step to one table, and then updates its `isArchived` flag. */
+/** Applies a restore step to one table, and then updates its `isArchived` flag and its mode. */
 export function withRestoreStep(
   state: ClusterState,
   id: TopologyTable["id"],
@@ -118,7 +119,8 @@ export function withRestoreStep(
   const record = state.tables.get(id);
   const next = record && step(record);
   if (next === undefined || next === record) return state;
-  return markTables({ ...state, tables: withEntry(state.tables, id, next) });
+  const marked = markTables({ ...state, tables: withEntry(state.tables, id, next) });
+  return next.table.isRestoring === record?.table.isRestoring ? marked : resetSynchrony(marked, id);
 }
 
 function withoutReport({ restore }: TableRecord): TableRecord["restore"] {

@@ -4,6 +4,9 @@
  * - To become consistent: asynchronous → `joining` → `on`.
  * - To become asynchronous: `on` → `leaving` → asynchronous. `leaving` can also fall back to `on`.
  *
+ * Here, "asynchronous" also stands for a synchronous table. That keeps its in-sync sets during `joining`, and gets new ones in the
+ * commit that ends `leaving`.
+ *
  * Invariant: each step changes the phase of all the table's slots in one epoch. It never changes their replicas or leaders.
  */
 
@@ -13,6 +16,7 @@ import type { Consensus, Replica, SlotAssignment } from "../../../../node/meta/t
 import { votersOf } from "../../../../node/meta/topology/voters.ts";
 import {
   type ClusterState,
+  comingEpoch,
   isRetired,
   type Observations,
   type TableRecord,
@@ -23,6 +27,8 @@ import { leaderNodeOf } from "../../core/slot-changes.ts";
 import { isLed } from "../../core/status.ts";
 import { areTogether } from "../../core/together.ts";
 import type { FailoverView } from "../../failover/core/failover.ts";
+import { markReplicas } from "../../in-sync/core/set-marks.ts";
+import { resetSynchrony, wantedModeOf } from "../../in-sync/core/table-mode.ts";
 import { listNames } from "../../moves/core/plan-moves.ts";
 import { hasElected } from "./elected.ts";
 import { consensusOf, hasElectedLeader, isCurrent, TERM_LEAP } from "./majorities.ts";
@@ -53,7 +59,8 @@ export function planModes(before: ClusterState, context: ModeContext): ClusterSt
   let state = before;
   for (const [table, record] of before.tables) {
     const slots = isChangingMode(before, record) ? step(before, record, context) : undefined;
-    if (slots !== undefined) state = { ...state, assignments: withEntry(state.assignments, table, slots) };
+    if (slots === undefined) continue;
+    state = resetSynchrony({ ...state, assignments: withEntry(state.assignments, table, slots) }, table);
   }
   return state;
 }
@@ -82,8 +89,20 @@ function step(state: ClusterState, record: TableRecord, context: ModeContext): S
   }
   if (consistency === "Consistent" || !slots.every((slot) => isUnchallenged(slot, observed)))
     return marked(slots, "on");
-  if (isMarkKept) return slots.map(({ consensus: _, ...slot }) => ({ ...slot, term: slot.term + 1 }));
+  if (isMarkKept) return leave(state, record);
   return view.nowMs - markMs < LEAVING_LIMIT_MS ? undefined : marked(slots, "on");
+}
+
+/** Ends the elections. The elected leader has every committed write, so it is the first member of a synchronous table's set. */
+function leave(state: ClusterState, record: TableRecord): Slots {
+  const isSynchronous = wantedModeOf(state, record) === "Synchronous";
+  return (state.assignments.get(record.table.id) ?? []).map(({ consensus: _, ...slot }) => {
+    const markOf = (one: Replica) => {
+      if (!isSynchronous || one.isLearner) return "out";
+      return one === slot.replicas[slot.leader] ? "member" : comingEpoch(state);
+    };
+    return markReplicas({ ...slot, term: slot.term + 1 }, markOf);
+  });
 }
 
 function marked(slots: Slots, consensus: Consensus): Slots {
@@ -114,11 +133,14 @@ function isUnchallenged(slot: SlotAssignment, observed: Observations): boolean {
  * The result is a phrase for the user, such as "each slot has 3 replicas in sync".
  */
 export function findModeBlocker(state: ClusterState, record: TableRecord, observed: Observations): string | undefined {
-  const { id, leaders } = record.table;
+  const { id, leaders, synchrony } = record.table;
   const slots = state.assignments.get(id) ?? [];
   const isJoining = consensusOf(state, id) === undefined;
   const wanted = aimedReplicas(state, record, 1);
   if (isJoining && slots.some((slot) => slot.replicas.length !== wanted || votersOf(slot).length !== wanted))
+    return `each slot has ${wanted} replicas in sync`;
+  // If the leader is lost before the first election, any majority must have its writes.
+  if (isJoining && synchrony !== undefined && slots.some((slot) => slot.replicas.some((one) => !one.isSetMember)))
     return `each slot has ${wanted} replicas in sync`;
   const late = listLate(state, id, observed);
   if (late.length > 0) return `the replicas on ${listNames(late)} are in sync`;

@@ -1,18 +1,22 @@
 /**
  * Finds the "complete" followers of a leader that is down or cut off: those that have all its acknowledged writes. Pure.
  * A complete follower may take over, no matter how long ago it last heard from the leader.
- * There are two ways to prove completeness (docs/decisions/0049-stop-records.md):
+ * There are three ways to prove completeness (docs/decisions/0049-stop-records.md):
  * - the leader's stop record;
- * - in a table with `minInSyncReplicas`, the reports of enough replicas.
+ * - membership in the slot's in-sync set;
+ * - in a table with `minInSyncReplicas` whose set has no members, the reports of enough replicas.
  */
 
 import { REPLICA_COPYING } from "../../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
+import { hasSetMembers } from "../../../../node/meta/topology/in-sync-set.ts";
 import { joiningOf } from "../../../../node/meta/topology/slot-moves.ts";
 import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
-import type { ClusterState } from "../../core/cluster-state.ts";
+import { type ClusterState, memberIds } from "../../core/cluster-state.ts";
 import { leaderNodeOf, type PlacedSlot } from "../../core/slot-changes.ts";
 import { wantsTogether } from "../../core/together.ts";
+import { hasSoundLog } from "../../in-sync/core/promotion.ts";
+import { isUnknownEpoch } from "../../recovery/core/adopt-topology.ts";
 import type { NodeReports } from "./leases.ts";
 import { isSuspect } from "./waiting-leaders.ts";
 
@@ -51,6 +55,7 @@ export function findCompleteFollowers(
   { table, slot }: Pick<PlacedSlot, "table" | "slot">,
   { view, isPresent }: Witnesses,
 ): Replica[] {
+  if (hasSetMembers(slot)) return findCompleteInSet(state, slot, view).filter(({ node }) => isPresent(node));
   const leader = leaderNodeOf(slot);
   if (!view.isSettled || leader === undefined || slot.consensus !== undefined) return [];
   // A leader that is cut off from its peers counts too. Behind a full link, its followers can lack seconds of unacknowledged writes.
@@ -62,24 +67,56 @@ export function findCompleteFollowers(
   if (!hearsEnough(slot, { heard, minInSync }, view)) return [];
   return heard.filter((replica) => {
     if (replica.isLearner || isSuspect(replica, view)) return false;
-    const report = view.reportOf(replica.node);
-    const record = report?.stopRecords?.get(leader);
-    // The stop record must come from the leader's latest process, because a later process may have accepted more writes.
-    const isCurrent = record?.startId === state.nodes.get(leader)?.startId;
-    if (isCurrent && record?.replicas.has(replica.id)) return true;
-    return minInSync > 0 && report?.intactReplicas?.has(replica.id) === true;
+    if (hasStopRecord(state, { replica, of: leader }, view)) return true;
+    return minInSync > 0 && view.reportOf(replica.node)?.intactReplicas?.has(replica.id) === true;
   });
+}
+
+/** Returns the complete followers of a slot whose in-sync set has members. */
+export function findCompleteInSet(state: ClusterState, slot: SlotAssignment, view: CompletenessView): Replica[] {
+  const leader = leaderNodeOf(slot);
+  // The marks of restored metadata are stale if a node has seen later ones. It has to send them first.
+  if (hasLaterTopology(state, view)) return [];
+  // A slot has no leader if that was retired. It was one of the members.
+  const stopped = leader ? [leader] : slot.replicas.flatMap(({ node, isSetMember }) => (isSetMember ? node : []));
+  const hasLastLog = (replica: Replica) =>
+    view.isSettled === true &&
+    slot.consensus === undefined &&
+    stopped.every((node) => hasStopRecord(state, { replica, of: node }, view));
+  return slot.replicas.filter(
+    (one) => one.node !== leader && !one.isLearner && hasSoundLog(one, view) && (one.isSetMember || hasLastLog(one)),
+  );
+}
+
+/** The verdicts of `hasLaterTopology`. A failover asks once for each slot, with the same view. */
+const LATER_TOPOLOGIES = new WeakMap<CompletenessView, boolean>();
+
+function hasLaterTopology(state: ClusterState, view: CompletenessView): boolean {
+  const isAhead = (node: NodeId) => view.isAlive(node) && isUnknownEpoch(state, view.reportOf(node)?.keptEpoch ?? 0);
+  return LATER_TOPOLOGIES.getOrInsertComputed(view, () => memberIds(state).some(isAhead));
+}
+
+/** Whether the replica's log ends where that of the node `of` ended when it stopped. */
+function hasStopRecord(
+  state: ClusterState,
+  { replica, of }: { readonly replica: Replica; readonly of: NodeId },
+  view: NodeReports,
+): boolean {
+  const record = view.reportOf(replica.node)?.stopRecords?.get(of);
+  // The stop record must come from the node's latest process, because a later process may have accepted more writes.
+  return record?.startId === state.nodes.get(of)?.startId && record?.replicas.has(replica.id) === true;
 }
 
 /**
  * Returns a function that checks whether a slot's leader can be retired without data loss.
- * - In a `Spread` table, at least one follower must have every acknowledged write.
- * - In a `Together` table, every follower must have them. The successor is chosen by log position alone,
+ * - In a `Spread` table, or one with in-sync sets, at least one follower must have every acknowledged write.
+ * - In another `Together` table, every follower must have them. The successor is chosen by log position alone,
  *   so an incomplete follower could win, and it might have only part of a transaction.
  */
 export function judgeCover(state: ClusterState, witnesses: Witnesses): (placed: PlacedSlot) => boolean {
   return (placed) => {
     const { length } = findCompleteFollowers(state, placed, witnesses);
-    return length > 0 && (!wantsTogether(state, placed.table) || length === placed.slot.replicas.length - 1);
+    const needsAll = wantsTogether(state, placed.table) && !hasSetMembers(placed.slot);
+    return length > 0 && (!needsAll || length === placed.slot.replicas.length - 1);
   };
 }

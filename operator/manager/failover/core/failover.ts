@@ -9,6 +9,7 @@
  * 2. A lease is revoked only if some slot can get a new leader.
  * 3. A replica that is receiving a snapshot never leads.
  * 4. The slots of a `Together` table get the same successor, or none.
+ * 5. If a slot's in-sync set has members, its successor has every acknowledged write, unless a user accepts data loss.
  *
  * A table that is being made consistent fails over in the same way until its first election.
  * That election then needs the successor's vote instead of the failed leader's.
@@ -17,6 +18,7 @@
 import { REPLICA_COPYING, REPLICA_IN_SYNC, REPLICA_ORPHANED } from "../../../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
 import { isBarred } from "../../../../node/meta/lease-rules.ts";
+import { hasSetMembers } from "../../../../node/meta/topology/in-sync-set.ts";
 import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import type { Explanation } from "../../../diagnosis/finding.ts";
 import { hasElected } from "../../consensus/core/elected.ts";
@@ -33,8 +35,9 @@ import {
   slotsLedBy,
 } from "../../core/slot-changes.ts";
 import { commonNodes, type Group, groupSlots, replicaOn, wantsTogether } from "../../core/together.ts";
+import { ledAfterLoss } from "../../in-sync/core/set-starts.ts";
 import { listSoonest, PROMPT_REPLAY_MS, replayMsOf } from "./backlogs.ts";
-import { findCompleteFollowers, hearsEnough } from "./complete-followers.ts";
+import { findCompleteFollowers, findCompleteInSet, hearsEnough } from "./complete-followers.ts";
 import { canBeFenced, isFenced, isUnawareOfLeases, type NodeReports, promiseOf, withBar } from "./leases.ts";
 import { type LossView, LossWindow } from "./loss-window.ts";
 import { isUnresponsive } from "./witnesses.ts";
@@ -89,8 +92,9 @@ function replace(state: ClusterState, replacement: Replacement, view: LossView):
   return changeSlots(state, slots, (placed) => {
     const chosen = choice.choose(placed);
     if (chosen === undefined) return undefined;
-    const slot = ledBy(placed.slot, chosen.id, view);
-    return { ...slot, term: terms.get(placed.table) ?? slot.term, ...(acceptsLoss && { acceptsLoss }) };
+    const isLossy = acceptsLoss && !choice.isProven(placed.slot, chosen);
+    const slot = (isLossy ? ledAfterLoss : ledBy)(placed.slot, chosen.id, view);
+    return { ...slot, term: terms.get(placed.table) ?? slot.term, ...(isLossy && { acceptsLoss }) };
   });
 }
 
@@ -193,12 +197,17 @@ export function explainBlocker(
   }
   if (stuck.length === 0) return explainBar(state, node, view);
   const forced = new SuccessorChoice(state, { ...replacement, acceptsLoss: true }, view);
+  const members = stuck.flatMap(({ slot }) => slot.replicas.filter(({ isSetMember }) => isSetMember));
+  const down = [...new Set(members.map((one) => one.node))]
+    .filter((other) => other !== node && !isRetired(state, other) && !view.isAlive(other))
+    .map((other) => state.nodes.get(other)?.node.name);
+  const back = `bring ${[name, ...down.slice(0, 3)].join(" or ")} back`;
   return stuck.some((placed) => placed.slot.consensus !== undefined || forced.eligible(placed).length > 0)
     ? {
         text: `${stuck.length} slots have no follower that is known to have their last writes`,
-        remedy: `bring ${name} back, or run ${force}`,
+        remedy: `${back}, or run ${force}`,
       }
-    : { text: `${stuck.length} slots have no other replica that could lead`, remedy: `bring ${name} back` };
+    : { text: `${stuck.length} slots have no other replica that could lead`, remedy: back };
 }
 
 function explainBar(state: ClusterState, node: NodeId, view: FailoverView): FailoverBlocker | undefined {
@@ -266,8 +275,20 @@ class SuccessorChoice {
     return this.#groups.get(slot)?.nodes ?? [];
   }
 
+  /** Whether the slot has set members, and the follower is known to have every acknowledged write. */
+  isProven(slot: SlotAssignment, follower: Replica): boolean {
+    return hasSetMembers(slot) && findCompleteInSet(this.#state, slot, this.#view).includes(follower);
+  }
+
   #addGroup(slots: Group): void {
-    const group = { slots, nodes: commonNodes(slots, (placed) => this.#fitting(placed)) };
+    const among = (isWanted: (slot: SlotAssignment, follower: Replica) => boolean) =>
+      commonNodes(slots, (placed) => this.#fitting(placed).filter((one) => isWanted(placed.slot, one)));
+    // A user who accepts data loss still loses as little as possible. Even a suspect member lacks only its last entries.
+    const safer =
+      this.#replacement.acceptsLoss && slots.some(({ slot }) => hasSetMembers(slot))
+        ? [among((slot, one) => this.isProven(slot, one)), among((_, one) => one.isSetMember === true)]
+        : [];
+    const group = { slots, nodes: safer.find((nodes) => nodes.length > 0) ?? among(() => true) };
     // The slots of a `Together` table should all fail over to one node.
     // If no node qualifies for all of them, and the user accepts data loss, choose a successor for each slot separately.
     const isSplit = group.nodes.length === 0 && slots.length > 1 && this.#replacement.acceptsLoss;
@@ -289,6 +310,7 @@ class SuccessorChoice {
       (replica) => (to ?? replica.node) === replica.node && !isSlower(replica) && (accepts?.(replica) ?? true),
     );
     if (acceptsLoss) return wanted;
+    if (hasSetMembers(slot)) return wanted.filter((replica) => this.isProven(slot, replica));
     // A table with `replicas: 1` has a follower only during a move. Do not fail over to it automatically.
     // Such a table never loses writes to an automatic failover, and a move must not change that.
     if (slot.move !== undefined && this.#state.tables.get(table)?.table.replicas === 1) return [];

@@ -32,6 +32,7 @@ import { isOutsideSet } from "../../core/set-standing.ts";
 import { changeSlots, findSlots, leaderNodeOf, ledBy, type PlacedSlot, slotsLedBy } from "../../core/slot-changes.ts";
 import { isLed } from "../../core/status.ts";
 import { changeGroups, commonNodes, type Group, groupSlots, handingTo, nodeOf } from "../../core/together.ts";
+import { asLearned } from "../../in-sync/core/set-marks.ts";
 import { LONG_REPLAY_MS, listSoonest, PROMPT_REPLAY_MS, replayMsOf, replayMsOn } from "./backlogs.ts";
 import type { FailoverView } from "./failover.ts";
 import type { NodeReports } from "./leases.ts";
@@ -245,7 +246,7 @@ export function countRelief(
 
 /**
  * Completes hand-overs after the leader has stepped down. Each slot goes to its successor, or back to the leader if the successor
- * is no longer available.
+ * is no longer available. The successor has every entry, so it becomes a set member even if it was out.
  */
 export function finishHandOvers(state: ClusterState, request: SteppedDownRequest, view: FailoverView): ClusterState {
   if (state.nodes.get(request.nodeId)?.startId !== request.startId) return state;
@@ -311,7 +312,7 @@ export function settleMarks(state: ClusterState, observed: Observations): Cluste
       if (!acceptsLoss && !slot.replicas.some(isPromotable)) return slot;
       return {
         ...kept,
-        replicas: slot.replicas.map((one) => (isPromotable(one) ? { id: one.id, node: one.node } : one)),
+        replicas: slot.replicas.map((one) => (isPromotable(one) ? asLearned(one) : one)),
       };
     };
   });

@@ -19,8 +19,9 @@ import {
 import { locate } from "../../core/locations.ts";
 import { type PlacementInput, placeTable, ReplicaIdSource } from "../../core/placement.ts";
 import { chooseSuccessor, highestTerm, isKnownEmpty, loadsOf } from "../../core/plan.ts";
-import { changeSlots, ledBy, type PlacedSlot } from "../../core/slot-changes.ts";
+import { changeSlots, type PlacedSlot } from "../../core/slot-changes.ts";
 import { wantsTogether } from "../../core/together.ts";
+import { ledAfterLoss } from "../../in-sync/core/set-starts.ts";
 import { epochFault, refuse, type StepResult } from "../../moves/core/node-steps.ts";
 
 /**
@@ -69,7 +70,7 @@ export function acceptLoss(
     const term = Math.max(slot.term, highestTerm(slot, observed)) + 1;
     const leader = slot.replicas.findIndex(({ node }) => !isRetired(state, node));
     return leader >= 0
-      ? ledBy(slot, slot.replicas[leader]?.id, observed)
+      ? ledAfterLoss(slot, slot.replicas[leader]?.id, observed)
       : { ...present(placeTable(1, placement)[0], "a slot"), term };
   });
   const assignments = withEntry(state.assignments, table.id, restarted);

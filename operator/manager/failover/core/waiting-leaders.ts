@@ -1,11 +1,12 @@
 /**
  * Builds the findings for leaders that are running but do not serve yet. Pure.
  * In a table with `minInSyncReplicas`, a replica that is down may hold the only copy of an acknowledged write.
- * A new leader then waits for that replica (node/replication/core/candidacy.ts).
+ * A new leader then waits for that replica (node/replication/core/candidacy.ts). For slots with set members, see in-sync/core/set-findings.ts.
  */
 
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
+import { hasSetMembers } from "../../../../node/meta/topology/in-sync-set.ts";
 import { joiningOf } from "../../../../node/meta/topology/slot-moves.ts";
 import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { makeFinding } from "../../../diagnosis/finding.ts";
@@ -26,7 +27,9 @@ export function explainWaitingLeaders(state: ClusterState, reports: NodeReports)
   const waiting = [...state.assignments].flatMap(([table, slots]) => {
     const minInSync = state.tables.get(table)?.table.minInSyncReplicas ?? 0;
     if (minInSync === 0 || slots[0]?.consensus !== undefined) return [];
-    return slots.filter((slot) => isWaiting(slot, minInSync, reports)).map((slot) => ({ table, slot }));
+    return slots
+      .filter((slot) => !hasSetMembers(slot) && isWaiting(slot, minInSync, reports))
+      .map((slot) => ({ table, slot }));
   });
   const nameOf = (node: NodeId | undefined) => (node && state.nodes.get(node)?.node.name) ?? "";
   return [...Map.groupBy(waiting, ({ slot }) => nameOf(leaderNodeOf(slot)))].map(([leader, placed]) => {

@@ -79,6 +79,11 @@ function* tableSteps(before: ClusterState, after: ClusterState): Iterable<EventS
     if (was === undefined) yield step("created", name);
     else yield* accessSteps(was.table, record.table);
     if (was !== undefined) yield* findStandbyEvents(was, record);
+    const { synchrony } = record.table;
+    if (was?.table.synchrony === "joining" && synchrony === "on")
+      yield step("turned on synchronous replication for", name);
+    if (was?.table.synchrony === "on" && synchrony === undefined && record.spec.replication === "Asynchronous")
+      yield step("turned off synchronous replication for", name);
     if (record.readOnlyConfirmed && !was?.readOnlyConfirmed) yield step("stopped the writes to", name);
     if (was?.table.readOnly && !record.table.readOnly) yield step("allowed writes to", name);
     if (isRestoring && !was?.table.isRestoring) yield { ...restore, text: `the restore of table ${name} began` };

@@ -16,11 +16,15 @@
  *    If the two sides name different leaders, the slot gets a new term.
  * 7. In a consistent table, a slot is taken from the node's topology, and keeps its term.
  *    Exception: the metadata wins if a majority of the voters has already stored a later topology from it.
+ * 8. The marks of an in-sync set come from the node's topology, unless the slot's leader has gone on with the metadata's
+ *    (adopt-sets.ts).
  *
  * A topology is ignored if it was already merged, or is an earlier version of this metadata.
  */
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
+import { hasTransition } from "../../../../node/base/transitions.ts";
+import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import { type NodeId, type TableId, tableId } from "../../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../../node/meta/lease-rules.ts";
 import { MIN_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
@@ -53,6 +57,7 @@ import { leaderNodeOf } from "../../core/slot-changes.ts";
 import { introduceLeases } from "../../failover/core/leases.ts";
 import { matchFoundStandby, withFoundStandby } from "../../standby/core/standby-record.ts";
 import { joinUsers } from "../../tables/core/table-users.ts";
+import { chooseMarks, leapIfStale } from "./adopt-sets.ts";
 import { type KnownNumbers, riseAboveKnown } from "./numbers.ts";
 import { markStale } from "./stale-declarations.ts";
 
@@ -224,8 +229,12 @@ function addTable(state: ClusterState, table: TopologyTable, { found, input }: F
   if (namesake === undefined) tables.set(table.id, foundRecord(table, found, input));
   else if (meant !== undefined) {
     tables.delete(namesake.table.id);
-    const { id, hashSeed } = table;
-    const record = withFoundUsers({ ...meant, table: { ...meant.table, id, hashSeed } }, table, found);
+    const { id, hashSeed, synchrony } = table;
+    const record = withFoundUsers(
+      { ...meant, table: { ...meant.table, id, hashSeed, ...(synchrony && { synchrony }) } },
+      table,
+      found,
+    );
     tables.set(id, withFoundMarks(withFoundStandby(record, table), table));
   } else tables.set(table.id, foundRecord({ ...table, name: lostNameOf(table) }, found, input));
   const assignments = slots === undefined ? state.assignments : withEntry(state.assignments, table.id, slots);
@@ -253,7 +262,14 @@ function hasSameLayout(a: TopologyTable, b: TopologyTable): boolean {
 function foundRecord(table: TopologyTable, found: Topology, { nowMs }: AdoptionInput): TableRecord {
   const ranges = table.firstKeys && { splitKeys: splitKeysOf(table.firstKeys) };
   const { slots, replicas, keyCount } = table;
-  const spec = { ...specFieldsOf(table), slots, replicas, ...ranges, ...(keyCount && { keyCount }) };
+  const spec = {
+    ...specFieldsOf(table),
+    ...replicationOf(table, found),
+    slots,
+    replicas,
+    ...ranges,
+    ...(keyCount && { keyCount }),
+  };
   const usersEpoch = table.users && found.epoch;
   return { ...NOBODY, spec, createdMs: nowMs, credentialsEpoch: found.epoch, usersEpoch, table };
 }
@@ -278,6 +294,18 @@ function specFieldsOf(table: TopologyTable) {
     users,
     passwordHashes,
   };
+}
+
+/**
+ * Infers `spec.replication`, which a topology does not contain. Returns nothing if the table's mode has another cause.
+ * A table that is changing from consistent has no `synchrony` yet.
+ */
+function replicationOf(table: TopologyTable, found: Topology): Pick<TableSpec, "replication"> {
+  const slot = found.assignments.get(table.id)?.[0];
+  if (table.synchrony !== undefined || table.consistency === "Consistent" || table.minInSyncReplicas)
+    return { replication: undefined };
+  const isExempt = slot === undefined || slot.consensus !== undefined || table.isRestoring || table.standby;
+  return isExempt || !hasTransition(found, "synchronousTables") ? {} : { replication: "Asynchronous" };
 }
 
 function withFoundUsers(own: TableRecord, table: TopologyTable, found: Topology): TableRecord {
@@ -342,8 +370,9 @@ function mergeTable(
   const slots = theirs.map((slot, i) => {
     const own = ours?.[i];
     // Keep the metadata's assignment if the slot has failed over since the metadata was restored.
-    if (own !== undefined && own.term > slot.term && wasReplaced(slot)) return own;
-    return newerSlot(own, slot, { positionOf: input.positionOf, isMember });
+    if (own !== undefined && own.term > slot.term && wasReplaced(slot)) return leapIfStale(own, slot);
+    const newer = newerSlot(own, slot, { positionOf: input.positionOf, isMember });
+    return own === undefined ? newer : chooseMarks(newer, { ours: own, theirs: slot }, hasGoneOn(state, finding));
   });
   return { ...state, tables, assignments: withEntry(state.assignments, table.id, slots) };
 }
@@ -356,18 +385,22 @@ function mergeTable(
 function chooseVoters(
   state: ClusterState,
   { ours, theirs }: Record<"ours" | "theirs", readonly SlotAssignment[]>,
-  { found, input }: Finding,
+  finding: Finding,
 ): readonly SlotAssignment[] {
-  const hasGoneOn = ({ node }: Replica) => {
-    const keptEpoch = input.keptEpochOf?.(node) ?? 0;
-    return keptEpoch > found.epoch && !isUnknownEpoch(state, keptEpoch);
-  };
-  const standing = ours.map((slot) => (isMajority(slot, hasGoneOn) ? slot : undefined));
+  const standing = ours.map((slot) => (isMajority(slot, hasGoneOn(state, finding)) ? slot : undefined));
   if (ours[0]?.consensus === theirs[0]?.consensus) return theirs.map((slot, i) => standing[i] ?? slot);
   if (ours.length > 0 && !standing.includes(undefined)) return ours;
   return theirs.map((slot, i) =>
-    slot.consensus ? slot : inNewTerm(slot, Math.max(slot.term, ours[i]?.term ?? 0), input.positionOf),
+    slot.consensus ? slot : inNewTerm(slot, Math.max(slot.term, ours[i]?.term ?? 0), finding.input.positionOf),
   );
+}
+
+/** Returns a function that says whether a replica's node has stored a topology of this metadata that is later than `found`. */
+function hasGoneOn(state: ClusterState, { found, input }: Finding): (replica: Replica) => boolean {
+  return ({ node }) => {
+    const keptEpoch = input.keptEpochOf?.(node) ?? 0;
+    return keptEpoch > found.epoch && !isUnknownEpoch(state, keptEpoch);
+  };
 }
 
 /**
@@ -382,8 +415,13 @@ function withFoundSpec(own: TableRecord, table: TopologyTable, found: Topology):
   return {
     ...own,
     credentialsEpoch: found.epoch,
-    spec: { ...own.spec, ...fields, replicas: isSameReplicas ? own.spec.replicas : replicas },
-    table: { ...own.table, ...fields, replicas, users },
+    spec: {
+      ...own.spec,
+      ...fields,
+      ...replicationOf(table, found),
+      replicas: isSameReplicas ? own.spec.replicas : replicas,
+    },
+    table: { ...own.table, ...fields, replicas, users, synchrony: table.synchrony },
   };
 }
 

@@ -20,6 +20,7 @@ import {
   withEntry,
 } from "../../core/cluster-state.ts";
 import { roomFault } from "../../core/desired-state.ts";
+import { resetSynchrony } from "../../in-sync/core/table-mode.ts";
 import { findRangeSizeFault } from "../../tables/core/range-limits.ts";
 import { asPromoted, withLayout } from "./standby-record.ts";
 import { findShapeMismatch } from "./standby-spec.ts";
@@ -53,7 +54,7 @@ export function applyReport(state: ClusterState, id: TableId, { report, nowMs }:
   const isSourceLost = source !== undefined && problem === undefined && record.standby?.source === undefined;
   const sourced = isSourceLost ? withSource(record, source) : record;
   const next = advance(sourced, { report, nowMs });
-  return { state: next === record ? state : withRecord(state, next), ...(problem && { problem }) };
+  return { state: next === record ? state : resetSynchrony(withRecord(state, next), id), ...(problem && { problem }) };
 }
 
 function advance(record: TableRecord, { report, nowMs }: Heard): TableRecord {
