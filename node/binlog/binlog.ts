@@ -1,6 +1,6 @@
 /**
  * The node's write-ahead log. It runs recovery, and then sets up the writer, the syncer and the reader around one shared index.
- * Everything runs on the main thread, except background fsyncs, loads of old log and the deletion of segment files.
+ * Everything runs on the main thread, except background fsyncs, the zeros ahead of the log, loads of old log and the deletion of segment files.
  */
 
 import { Pace } from "../base/time/pace.ts";
@@ -128,7 +128,7 @@ export class Binlog {
     return dropped.length;
   }
 
-  /** Bytes of all segments. */
+  /** Bytes of all segments, without the zeros ahead of the log. */
   sizeBytes(): number {
     let total = 0;
     for (const segment of this.index.segments) total += segment.sizeBytes;
@@ -138,6 +138,7 @@ export class Binlog {
   /** Syncs and closes the log. */
   async stop(): Promise<void> {
     this.#loader.stop();
+    await this.writer.stop();
     await Promise.all([this.#staging.stop(), this.syncer.stop()]);
     // A failed removal has already been reported to the caller of `dropBefore`.
     await this.#removals.catch(() => undefined);

@@ -7,6 +7,7 @@
 
 import {
   closeSync,
+  constants,
   fdatasync,
   fdatasyncSync,
   fstatSync,
@@ -40,8 +41,8 @@ export interface LogFile {
 }
 
 export interface BackgroundWrite {
-  /** See `FileSystem.open`. */
-  readonly mode: "create" | "write";
+  /** See `FileSystem.open`. With `append`, the file must exist, and the bytes go to wherever it ends when they are written. */
+  readonly mode: "create" | "write" | "append";
   readonly position?: number;
   /** Whether the file is synced before it is closed. */
   readonly sync?: boolean;
@@ -72,7 +73,7 @@ export interface FileSystem {
   room(directory: string): FileSystemSpace;
 }
 
-const OPEN_FLAGS = { create: "wx+", write: "r+", read: "r" } as const;
+const OPEN_FLAGS = { create: "wx+", write: "r+", read: "r", append: constants.O_WRONLY | constants.O_APPEND } as const;
 
 class NodeLogFile implements LogFile {
   readonly #fd: number;
@@ -162,7 +163,7 @@ export class NodeFileSystem implements FileSystem {
     const file = await open(path, OPEN_FLAGS[mode]);
     try {
       for (let at = 0; at < buf.length; )
-        at += (await file.write(buf, at, buf.length - at, position + at)).bytesWritten;
+        at += (await file.write(buf, at, buf.length - at, mode === "append" ? null : position + at)).bytesWritten;
       if (sync) await file.datasync();
     } finally {
       await file.close();

@@ -1,6 +1,6 @@
 /**
  * Scans the log at startup, and builds the index of where each slot's entries are stored.
- * It truncates an incomplete write at the log's end (docs/formats/binlog.md, "Damage").
+ * It truncates an incomplete write and zeros at the log's end (docs/formats/binlog.md, "Damage").
  * It executes no entries. The replay does that later, using the index.
  *
  * It throws an OperatingError with the file and offset in these cases:
@@ -68,7 +68,7 @@ export interface RecoveredLog {
   readonly raftStates: RaftStates;
   /** The end of the recovered log. Recovery has synced everything up to this position. */
   readonly durable: LogPlace;
-  /** The number of bytes that recovery truncated from the log's end, because a crash had left them incomplete. */
+  /** The number of bytes that recovery truncated from the log's end, because a crash had left them incomplete. Trailing zeros do not count. */
   readonly cutBytes: number;
   readonly entryCount: number;
 }
@@ -144,7 +144,8 @@ class Recovery {
       cut = () => {
         // Delete the newest segment first, so that a crash in between leaves no gap.
         for (const later of names.slice(i + 1).reverse()) this.#files.remove(`${this.#options.directory}/${later}`);
-        this.#cut(path, damage, bytes.length);
+        this.#cut(path, damage);
+        this.#cutBytes = Math.max(0, bytes.findLastIndex((byte) => byte !== 0) + 1 - damage);
       };
       break;
     }
@@ -401,8 +402,7 @@ class Recovery {
   }
 
   /** Truncates a file at `offset`, or deletes it if `offset` is 0. */
-  #cut(path: string, offset: number, sizeBytes: number): void {
-    this.#cutBytes += sizeBytes - offset;
+  #cut(path: string, offset: number): void {
     if (offset === 0) {
       this.#files.remove(path);
       return;

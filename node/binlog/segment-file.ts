@@ -20,11 +20,13 @@ export class SegmentFile {
   seal = 0;
   readonly #directory: string;
   readonly #deps: SegmentFileDeps;
+  readonly #onCutBack: () => void;
   #file: LogFile | undefined;
   #segment: Segment | undefined;
   #mustCutBack = false;
 
-  constructor(directory: string, deps: SegmentFileDeps) {
+  constructor(directory: string, deps: SegmentFileDeps, onCutBack: () => void) {
+    this.#onCutBack = onCutBack;
     this.#directory = directory;
     this.#deps = deps;
   }
@@ -73,10 +75,11 @@ export class SegmentFile {
     }
   }
 
-  /** Truncates any bytes that a failed write left in the file. */
+  /** Truncates any bytes that a failed write left in the file, and with them the zeros ahead of the log. */
   cutBack(): void {
     if (!this.#mustCutBack) return;
     this.file.truncate(this.segment.sizeBytes);
+    this.#onCutBack();
     this.#mustCutBack = false;
   }
 }

@@ -51,6 +51,10 @@ export class Staging {
     this.#clock = clock;
   }
 
+  get isIdle(): boolean {
+    return this.#open.size === 0;
+  }
+
   /** Resolves when all staged files are deleted. */
   stop(): Promise<void> {
     for (const staged of this.#open.keys()) this.discard(staged);

@@ -52,6 +52,8 @@ export class LogSyncer {
    * It returns false and writes nothing while the current turn has unwritten records. `publish` retries at the end of that turn.
    */
   recordDurable: (place: LogPlace) => boolean = () => true;
+  /** Called after each sync that a reply has waited for. `LogWriter` sets this callback. */
+  onAwaitedSync: () => void = () => {};
   readonly #deps: SyncerDeps;
   /** Files with bytes that may not be durable, oldest first; the last one is being written. */
   readonly #dirty: DirtyFile[] = [];
@@ -65,6 +67,7 @@ export class LogSyncer {
   #coveredSinceMs = Number.POSITIVE_INFINITY;
   #uncoveredSinceMs = Number.POSITIVE_INFINITY;
   #timer: Timer | undefined;
+  #isAwaited = false;
   #isStopped = false;
   #failure: OperatingError | undefined;
   /** How many times a turn has blocked on an fsync because a write was unsynced for LATE_SYNC_MS. */
@@ -163,6 +166,12 @@ export class LogSyncer {
     }
   }
 
+  /** Like `sync`, for a caller that holds back a reply or an acknowledgement. Many such syncs make the log prepare for more. */
+  syncForReply(): Promise<void> {
+    this.#isAwaited = true;
+    return this.sync();
+  }
+
   /** Stops the timer, syncs all and closes the files. */
   async stop(): Promise<void> {
     if (this.#isStopped) return;
@@ -226,6 +235,8 @@ export class LogSyncer {
     if (!isBehind(written, this.#synced)) return;
     this.#synced = written;
     this.publish();
+    if (this.#isAwaited || this.policy === "always") this.onAwaitedSync();
+    this.#isAwaited = false;
     // Close the files of older segments. While a background sync may be using them, leave them to a later call.
     while (!this.#inFlight && this.#dirty.length > 1 && (this.#dirty[0] as DirtyFile).segment < written.segment) {
       (this.#dirty.shift() as DirtyFile).file.close();

@@ -11,6 +11,7 @@
  *    (staging.ts). Renaming the staged file is the turn's last step, so a failed turn leaves no new segment.
  * 4. Each fsync is followed by a "durable" record that says how far the log is synced.
  *    If the current turn has unwritten records, it comes after them. If writing it fails, the next turn begins with it.
+ * 5. A segment is truncated to its last record before the next one exists (zero-fill.ts). The syncer syncs them in that order.
  *
  * Callers must not append a body that is larger than MAX_BODY_BYTES.
  */
@@ -19,7 +20,7 @@ import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import { copyRange } from "../base/bytes/bytes.ts";
 import { crc32, crc32InView, joinCrc32 } from "../base/bytes/crc32.ts";
-import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
+import { codeOf, messageOf, OperatingError, unlessDiskFails } from "../base/errors.ts";
 import {
   commandSizeBytes,
   ENTRY_HEADER_BYTES,
@@ -53,6 +54,7 @@ import { makeSegmentStart, type SegmentStart, type StartSource } from "./segment
 import type { StagedFile, Staging } from "./staging.ts";
 import type { LogSyncer } from "./syncer.ts";
 import type { Chunk, LogTail } from "./tail.ts";
+import { ZeroFill } from "./zero-fill.ts";
 
 export interface WriterOptions {
   readonly directory: string;
@@ -91,6 +93,7 @@ export class LogWriter {
   readonly #deps: WriterDeps;
   readonly #header = new EntryHeader();
   readonly #current: SegmentFile;
+  readonly #zeros: ZeroFill;
   #chunk: Chunk | undefined;
   /**
    * The pending writes for this turn's large entries,
@@ -113,14 +116,25 @@ export class LogWriter {
     this.segmentBytes = options.segmentBytes;
     this.#options = options;
     this.#deps = deps;
-    this.#current = new SegmentFile(options.directory, deps);
+    this.#current = new SegmentFile(options.directory, deps, () => this.#zeros.noteCut());
+    this.#zeros = new ZeroFill({ files: deps.files, staging: deps.staging, current: this.#current, writer: this });
   }
 
   /** Opens a new segment after the recovered ones. Call this before the first append. */
   start(): void {
     const last = this.#deps.index.segments.at(-1);
     this.#deps.syncer.recordDurable = (place) => this.#recordDurable(place);
+    this.#deps.syncer.onAwaitedSync = () => {
+      if (this.#next === undefined) this.#zeros.noteAwaitedSync();
+    };
     this.#openSegment(last ? last.firstSequence + last.recordCount : 1);
+  }
+
+  /** Removes the zeros ahead of the log. If that fails, the next recovery removes them. Call this before the last sync. */
+  async stop(): Promise<void> {
+    await this.#zeros.stop();
+    const last = this.#deps.index.segments.at(-1);
+    if (last !== undefined) unlessDiskFails(() => this.#zeros.trim(last.sizeBytes));
   }
 
   /** The logs of slots that were touched in the current turn. */
@@ -291,7 +305,7 @@ export class LogWriter {
     this.#written = written;
     this.forgetTurn();
     this.#deps.syncer.afterWrite(segment.sizeBytes);
-    if (segment.sizeBytes >= this.segmentBytes) this.#roll(segment);
+    if (segment.sizeBytes >= this.segmentBytes && !this.#zeros.isWriting) this.#roll(segment);
     return written;
   }
 
@@ -389,7 +403,7 @@ export class LogWriter {
    * That happens, for example, if the segment's header and first records no longer fit into the space reserved for them.
    */
   #beginNext(staged: StagedFile, last: Chunk): Segment | undefined {
-    if (this.#next !== undefined) return undefined;
+    if (this.#next !== undefined || this.#zeros.isWriting) return undefined;
     const recordCount = last.segment.recordCount + this.#turnRecordCount;
     const start = this.#startOf(last.segment.firstSequence + recordCount, staged.recordOffset);
     if (start.bytes.length !== staged.recordOffset || !this.#deps.staging.take(staged)) return undefined;
@@ -483,6 +497,7 @@ export class LogWriter {
       }
     }
     if (next !== undefined) {
+      this.#zeros.trim(next.before.sizeBytes);
       this.#deps.files.rename(next.staged.path, next.segment.path);
       this.#next = undefined;
       Object.assign(this.#current.segment, next.before);
@@ -522,6 +537,7 @@ export class LogWriter {
 
   #roll(full: Segment): void {
     try {
+      this.#zeros.trim(full.sizeBytes);
       this.#openSegment(full.firstSequence + full.recordCount);
     } catch (thrown) {
       // If a new segment cannot be created, keep using the old segment. The next write will report a full disk.

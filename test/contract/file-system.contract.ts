@@ -56,6 +56,22 @@ export function describeFileSystem(name: string, open: () => { files: FileSystem
       expect(bytes.toString("latin1", 0, await files.readInBackground(path, bytes, 0))).toBe("help me");
     });
 
+    test("appends in the background at the file's end, and never over bytes that were written meanwhile", async () => {
+      const { files, directory } = open();
+      files.makeDirectory(directory);
+      const append = () => files.writeInBackground(`${directory}/a`, Buffer.alloc(3), { mode: "append" });
+      await expect(append()).rejects.toMatchObject({ code: "ENOENT" });
+      const file = files.open(`${directory}/a`, "create");
+      const appended = append();
+      file.write(Buffer.from("hello"), ALL, 0);
+      await appended;
+      const sizeBytes = file.sizeBytes();
+      await append();
+      const bytes = Buffer.alloc(20);
+      expect(bytes.toString("latin1", 0, file.read(bytes, 0))).toBe("hello".padEnd(sizeBytes + 3, "\0"));
+      file.close();
+    });
+
     test("truncates a file, and reopens it for writing without losing its contents", () => {
       const { files, directory } = open();
       files.makeDirectory(directory);

@@ -57,7 +57,7 @@ export class SlotHost implements ReplicaHost {
     this.warming = new ReplicaWarming(deps);
     this.logSync = {
       requestEnd: () => deps.shards.requestEnd(),
-      sync: () => deps.node.log.syncer.sync(),
+      sync: () => deps.node.log.syncer.syncForReply(),
       syncLate: () => deps.node.log.syncer.syncLate(),
     };
   }

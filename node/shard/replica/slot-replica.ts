@@ -415,7 +415,7 @@ export class SlotReplica implements ReplicaLog {
 
   async whenDurable(): Promise<void> {
     await this.#settle();
-    await this.#deps.node.log.syncer.sync();
+    await this.#deps.node.log.syncer.syncForReply();
   }
 
   get sizeBytes(): number {

@@ -42,6 +42,8 @@ export class MemoryFileSystem implements FileSystem {
   readonly backgroundReads = { count: 0, sizeBytes: 0 };
   /** Delays each background read, or fails it by rejecting. */
   beforeBackgroundRead: (() => Promise<void>) | undefined;
+  /** Delays each background write in append mode. */
+  beforeAppend: (() => Promise<void>) | undefined;
   /** While true, background syncs wait until `releaseSyncs` is called. */
   holdsSyncs = false;
   /** Called for each call that would block on a real disk. Writes do not count, because they only fill the page cache. */
@@ -73,9 +75,19 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   async writeInBackground(path: string, buf: Buffer, { mode, position = 0, sync }: BackgroundWrite): Promise<void> {
+    if (mode === "append") return await this.#append(path, buf);
     const file = this.#open(path, mode);
     file.write(buf, { start: 0, end: buf.length }, position);
     if (sync) await file.sync();
+  }
+
+  /** On a full disk, it appends as much as fits. */
+  async #append(path: string, buf: Buffer): Promise<void> {
+    if (this.beforeAppend) await this.beforeAppend();
+    const file = this.#open(path, "write");
+    const end = Math.max(0, Math.min(buf.length, this.freeBytes));
+    file.write(buf, { start: 0, end }, file.sizeBytes());
+    if (end < buf.length) throw new FileError("ENOSPC", path);
   }
 
   #open(path: string, mode: "create" | "write" | "read"): LogFile {
@@ -200,7 +212,7 @@ function copyOut(file: MemoryFile, buf: Buffer, position: number): number {
 }
 
 /**
- * Returns a file's contents after a power failure. The synced bytes survive.
+ * Returns a file's contents after a power failure. A synced sector that was overwritten has its old or its new bytes.
  * The unsynced rest is truncated at a random length, and some of its 512-byte sectors may be zeroed.
  */
 function keepSome(file: MemoryFile, prng: Prng): Buffer {
@@ -211,6 +223,12 @@ function keepSome(file: MemoryFile, prng: Prng): Buffer {
   const isWhole = prng.nextBelow(2) === 0;
   for (let at = file.synced.length; at < size; at += 512) {
     if (isWhole || prng.nextBelow(2) === 0) file.bytes.copy(kept, at, at, Math.min(size, at + 512));
+  }
+  const sharedBytes = Math.min(file.synced.length, file.sizeBytes);
+  for (let at = 0; at < sharedBytes; at += 512) {
+    const end = Math.min(sharedBytes, at + 512);
+    const isOverwritten = file.bytes.compare(file.synced, at, end, at, end) !== 0;
+    if (isOverwritten && prng.nextBelow(2) === 0) file.bytes.copy(kept, at, at, end);
   }
   return kept;
 }

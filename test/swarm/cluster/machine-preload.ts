@@ -14,20 +14,35 @@ import { MANAGER_PORT } from "./ports.ts";
 const BOOT_ID = "/proc/sys/kernel/random/boot_id";
 /** How long a failing write blocks. A real file system also searches for free space before it reports ENOSPC. */
 const FAILED_WRITE_MS = 30;
-const { readFileSync, writeSync, fdatasync, fdatasyncSync, ftruncateSync } = fs;
+const { closeSync, readFileSync, writeSync, fdatasync, fdatasyncSync, ftruncateSync } = fs;
 
 function blockThread(lengthMs: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, lengthMs);
 }
 
-/** Patches `fs` to append a line with the file's inode and size to `ledger` after each fdatasync and each truncation. */
+/**
+ * Patches `fs` to append a line with the file's inode and size to `ledger` after each fdatasync and each truncation.
+ * The size ends with this thread's last write, so that the zeros ahead of the log do not count as synced records.
+ */
 function recordSyncs(ledger: string): void {
   const out = fs.openSync(ledger, "a");
+  const writtenEnds = new Map<number, number>();
   const measure = (fd: number) => {
     const { ino, size } = fs.fstatSync(fd);
-    return `${ino} ${size}\n`;
+    return `${ino} ${Math.min(size, writtenEnds.get(fd) ?? size)}\n`;
   };
   Object.assign(fs, {
+    writeSync(fd: number, ...rest: unknown[]) {
+      const writtenBytes: number = Reflect.apply(writeSync, fs, [fd, ...rest]);
+      const position = rest[3];
+      if (typeof position === "number")
+        writtenEnds.set(fd, Math.max(writtenEnds.get(fd) ?? 0, position + writtenBytes));
+      return writtenBytes;
+    },
+    closeSync(fd: number) {
+      writtenEnds.delete(fd);
+      closeSync(fd);
+    },
     fdatasyncSync(fd: number) {
       fdatasyncSync(fd);
       fs.writeSync(out, measure(fd));
@@ -41,12 +56,14 @@ function recordSyncs(ledger: string): void {
     },
     ftruncateSync(fd: number, sizeBytes: number) {
       ftruncateSync(fd, sizeBytes);
+      writtenEnds.set(fd, sizeBytes);
       fs.writeSync(out, `cut ${measure(fd)}`);
     },
   });
 }
 
 function failLogWrites(readPeriod: () => number | undefined): void {
+  const { writeSync } = fs;
   let writeCount = 0;
   Object.assign(fs, {
     writeSync(...call: Parameters<typeof writeSync>) {
