@@ -134,6 +134,7 @@ export class DataPlane implements Service {
    * Undefined before log recovery, and without the option `bootId`.
    */
   syncMark: SyncMark | undefined;
+  onFsyncChanged: ((policy: FsyncPolicy) => void) | undefined;
   readonly #options: DataPlaneOptions;
   readonly #deps: DataPlaneDeps;
   readonly #gate = new TurnLogGate();
@@ -254,6 +255,7 @@ export class DataPlane implements Service {
     const { syncer } = this.log;
     if (policy !== "always") this.syncMark?.setSynced(false);
     syncer.policy = policy;
+    this.onFsyncChanged?.(policy);
     const mark = () => {
       if (syncer.policy === "always" && !isBehind(syncer.written, syncer.durable)) this.syncMark?.setSynced(true);
     };

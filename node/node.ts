@@ -60,6 +60,7 @@ import {
 } from "./standalone/standalone.ts";
 import { PasswordedTopology, protectNewData, startsProtected } from "./standalone/standalone-access.ts";
 import { StoredUsers } from "./standalone/stored-users.ts";
+import { SyncedReplies } from "./standalone/synced-replies.ts";
 import { HttpThread } from "./status/http-thread.ts";
 import { NodeFigures } from "./status/node-figures.ts";
 import { describeNode } from "./status/node-info.ts";
@@ -215,7 +216,10 @@ class PikaNode implements RunningNode {
     const users = directory.isSetAside ? undefined : new StoredUsers(source, directory.path);
     if (users) await this.#run(users);
     source = users ?? source;
-    const calls = this.#createCalls(plane, source, directory.identity.node);
+    const self = directory.identity.node;
+    const own = present(topology.current(), "the topology of a node without managers");
+    await this.#run(new SyncedReplies({ clock: this.#clock, self, plane, topology: own }));
+    const calls = this.#createCalls(plane, source, self);
     await this.#run(calls);
     const server = this.#createServer({ plane, source, calls, isProtected });
     if (users) server.useUserStore(users.store);

@@ -22,6 +22,8 @@ export type OptionSpec = OptionBase &
         readonly kind: "choice";
         readonly default: string;
         readonly choices: readonly string[];
+        /** Replaces `default` while the list option `list` is empty. */
+        readonly defaultWithout?: { readonly list: string; readonly choice: string };
         /** The choices that earlier releases had, each with its upgrade step. */
         readonly removed?: Readonly<Record<string, string>>;
       }
@@ -99,12 +101,17 @@ export function readOptions<T extends OptionTable>(table: T, layers: readonly Op
   const values: Record<string, unknown> = {};
   for (const [name, spec] of Object.entries(table)) {
     const layer = layers.find((candidate) => candidate.values[name] !== undefined && !isServiceLink(candidate, name));
-    values[name] = layer ? readValue(spec, layer.values[name], layer.describe(name)) : absentValue(spec);
+    values[name] = layer ? readValue(spec, layer.values[name], layer.describe(name)) : absentValue(spec, values);
   }
   return values as OptionValues<T>;
 }
 
-function absentValue(spec: OptionSpec): unknown {
+/** @param earlier the values of the options that precede this one in the table. */
+function absentValue(spec: OptionSpec, earlier: Readonly<Record<string, unknown>>): unknown {
+  if (spec.kind === "choice" && spec.defaultWithout !== undefined) {
+    const list = earlier[spec.defaultWithout.list];
+    if (Array.isArray(list) && list.length === 0) return spec.defaultWithout.choice;
+  }
   return spec.kind === "bytes" && spec.isMeasured === true ? 0 : spec.default;
 }
 

@@ -1,6 +1,6 @@
 /**
  * Syncs the log according to the node's fsync policy, and tracks up to which position it is synced (`durable`).
- * - `always`: each turn is synced before its replies are sent.
+ * - `always`: each turn is synced before its replies are sent. That blocks the main thread, unless `doRepliesWait` is set.
  * - `everysec`: the log is synced once a second, off the main thread. If a slow sync leaves a write unsynced for two seconds,
  *   the next turn waits for the disk. So a power failure loses at most two seconds of writes.
  *   Redis has a similar rule (redis.io/docs/latest/operate/oss_and_stack/management/persistence).
@@ -47,6 +47,8 @@ interface DirtyFile {
 
 export class LogSyncer {
   policy: FsyncPolicy;
+  /** Whether, with `always`, each reply waits for `syncForReply` by itself. The timer then syncs only what no reply depends on. */
+  doRepliesWait = false;
   /**
    * Writes a record that says that the log is synced up to `place`. `LogWriter` sets this callback.
    * It returns false and writes nothing while the current turn has unwritten records. `publish` retries at the end of that turn.
@@ -109,7 +111,8 @@ export class LogSyncer {
     assert(current !== undefined, "a log file is open");
     current.writtenBytes = sizeBytes;
     if (this.policy === "always") {
-      this.syncNow();
+      if (this.doRepliesWait) this.#schedule();
+      else this.syncNow();
     } else if (this.policy === "everysec") {
       if (this.#uncoveredSinceMs === Number.POSITIVE_INFINITY) this.#uncoveredSinceMs = this.#deps.clock.monotonicMs();
       const oldestMs = Math.min(this.#coveredSinceMs, this.#uncoveredSinceMs);

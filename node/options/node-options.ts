@@ -181,7 +181,8 @@ export const nodeOptions = {
     kind: "choice",
     default: "everysec",
     choices: ["always", "everysec", "no"],
-    help: "when the binlog is synced to disk",
+    defaultWithout: { list: "managers", choice: "always" },
+    help: "when the binlog is synced to disk; without --managers, the default is always. Leaders of synchronous tables and replicas of consistent ones sync every write anyway",
     ...live("appendfsync", { everysec: "everysec", always: "always", no: "no" }),
   },
   followerLogBytes: {

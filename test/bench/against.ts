@@ -11,7 +11,8 @@
  */
 
 import { execFile, execFileSync } from "node:child_process";
-import { resolve } from "node:path";
+import { readFileSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { parseArgs, promisify } from "node:util";
 import { BenchCluster } from "./harness/bench-cluster.ts";
 import { runRedisBenchmark } from "./harness/redis-benchmark.ts";
@@ -32,6 +33,12 @@ const commands = named.length > 0 ? named : ["set", "get"];
 const LOADS = (values.local ? (["leader"] as const) : (["leader", "other"] as const)).flatMap((at) =>
   commands.flatMap((command) => values.pipeline.map(Number).map((pipeline) => ({ at, command, pipeline }))),
 );
+
+/** Returns the fields that make a table asynchronous. Up to 0.7.0, that was the default, and there was no such field. */
+function asynchronousIn(root: string): { readonly replication?: "Asynchronous" } {
+  const schema = readFileSync(join(root, "operator/api/v1alpha1/pika-table.ts"), "utf8");
+  return /^\s+replication:/m.test(schema) ? { replication: "Asynchronous" } : {};
+}
 
 function pin(pid: number, cores: string): void {
   execFileSync("taskset", ["--all-tasks", "--pid", "--cpu-list", cores, `${pid}`]);
@@ -63,7 +70,7 @@ async function sample(cluster: BenchCluster, load: (typeof LOADS)[number], share
 const results = LOADS.map((): { theirs: number; ours: number }[] => []);
 for (let round = 0; round < Number(rounds); round++) {
   const clusters = [resolve(other), ROOT].map(
-    (root) => new BenchCluster({ nodeCount: 2, slotCount: 1, replicaCount: 1, root }),
+    (root) => new BenchCluster({ nodeCount: 2, slotCount: 1, replicaCount: 1, root, table: asynchronousIn(root) }),
   );
   try {
     pin(process.pid, "0,1");

@@ -37,7 +37,10 @@ export const REDIS: ServerCommand = {
   ],
 };
 
-/** Returns the command that starts a standalone Pika node, which serves the table `default`. */
+/**
+ * Returns the command that starts a standalone Pika node, which serves the table `default`.
+ * Like REDIS, it syncs once a second, unless `extra` has another `--fsync`.
+ */
 export function pikaNode(
   options: {
     readonly extra?: readonly string[];
@@ -57,7 +60,7 @@ export function pikaNode(
         .join(" ")}`,
       ...[join(root, "bin/pika"), "node", "--host", "127.0.0.1", "--port", `${port}`],
       ...["--peer-port", `${port + 1}`, "--http-port", `${port + 2}`],
-      ...["--data-dir", join(directory, "data"), ...extra],
+      ...["--data-dir", join(directory, "data"), "--fsync", "everysec", ...extra],
     ],
   };
 }
