@@ -59,11 +59,8 @@ export interface DataPlaneOptions {
   readonly paths: { readonly root: string; readonly binlog: string; readonly lostWrites: string };
   readonly identity: { readonly cluster: ClusterId; readonly node: NodeId };
   readonly fsync: FsyncPolicy;
-  /**
-   * Identifies the machine's current boot (base/files/boot-id.ts), so that `syncMark` can detect a reboot.
-   * Absent on a node without peers, which keeps no such mark.
-   */
-  readonly bootId?: string | undefined;
+  /** Whether the node keeps a `syncMark`. A node without peers needs none. */
+  readonly hasSyncMark?: boolean;
   readonly cacheBytes: number;
   /** The size of libuv's thread pool. */
   readonly poolThreads?: number | undefined;
@@ -131,7 +128,7 @@ export class DataPlane implements Service {
   lostEntryCount = 0;
   /**
    * The file from which the next startup learns whether the log may have lost unsynced entries.
-   * Undefined before log recovery, and without the option `bootId`.
+   * Undefined before log recovery, and without the option `hasSyncMark`.
    */
   syncMark: SyncMark | undefined;
   onFsyncChanged: ((policy: FsyncPolicy) => void) | undefined;
@@ -340,9 +337,9 @@ export class DataPlane implements Service {
   }
 
   #openSyncMark(): void {
-    const { bootId, paths, fsync } = this.#options;
-    if (bootId === undefined) return;
-    this.syncMark = new SyncMark({ directory: paths.root, bootId }, this.#deps);
+    const { hasSyncMark, paths, fsync } = this.#options;
+    if (!hasSyncMark) return;
+    this.syncMark = new SyncMark(paths.root, this.#deps);
     // Recovery has synced the previous process's entries, so the log now counts as synced if every new write is synced too.
     this.syncMark.setSynced(fsync === "always");
   }

@@ -9,7 +9,6 @@
 import { randomBytes } from "node:crypto";
 import { present } from "./base/assert.ts";
 import { type Clock, SystemClock } from "./base/clock.ts";
-import { readBootId } from "./base/files/boot-id.ts";
 import { type Service, stopAll } from "./base/lifecycle.ts";
 import { createLogger, type Logger, type LogSettings } from "./base/log.ts";
 import { Metrics } from "./base/metrics.ts";
@@ -315,7 +314,7 @@ class PikaNode implements RunningNode {
         paths: { root: directory.path, binlog: directory.binlogPath, lostWrites: directory.lostWritesPath },
         identity: { cluster, node },
         fsync,
-        bootId: this.#member && readBootId(directory.path),
+        hasSyncMark: this.#member !== undefined,
         cacheBytes,
         poolThreads: this.#deps.poolThreads,
         segmentBytes,

@@ -2,11 +2,11 @@
  * The file `sync-mark`, from which a starting node learns whether its log may have lost unsynced entries.
  *
  *   mark = state, padded with spaces to 127 bytes, "\n"
- *   state = "synced"              every acknowledged entry is on disk: a clean stop, or `fsync: always`
- *         | "unsynced " boot id   entries may be only in the page cache, and are lost if the machine reboots
- *         | "suspect"             entries may be lost or missing, and the replicas have not caught up since
+ *   state = "synced"     every acknowledged entry is on disk: a clean stop, or `fsync: always`
+ *         | "suspect"    the node is running with unsynced entries, or its replicas have not caught up since it lost some
  *
- * Example: `unsynced 0e9c2f4e-6b1d-4c57-9a55-0c1f6f1f7a42/2049`.
+ * A mere kill of the process also leaves "suspect", because the node cannot know whether its volume was detached meanwhile.
+ * Any other content counts as "suspect" too, such as the "unsynced" and boot id that releases up to 0.7.0 wrote.
  *
  * The file is overwritten in place, so that it can be updated on a full disk. An unreadable file counts as "suspect".
  * A missing file does not, because it means that the directory is new or comes from an earlier release.
@@ -22,15 +22,8 @@ import type { FileSystem, LogFile } from "./file-system.ts";
 const NAME = "sync-mark";
 const SIZE_BYTES = 128;
 
-export interface SyncMarkOptions {
-  readonly directory: string;
-  /** See node/base/files/boot-id.ts. */
-  readonly bootId: string;
-}
-
 export class SyncMark {
   readonly #directory: string;
-  readonly #unsynced: string;
   readonly #files: FileSystem;
   readonly #logger: Logger;
   /** The state that is stored in the file. Undefined if there is no file. */
@@ -38,17 +31,16 @@ export class SyncMark {
   #isSuspect: boolean;
   #isSynced = false;
   #isIncomplete = false;
-  /** Whether the disk is known to hold another state than "synced". */
-  #isDurablyUnsynced = false;
+  /** Whether this process has synced `#stored`. The previous one may have been killed before it did. */
+  #isDurable = false;
 
   /** Reads the `sync-mark` file. The file is not written until `setSynced` is called. */
-  constructor(options: SyncMarkOptions, deps: { readonly files: FileSystem; readonly logger: Logger }) {
-    this.#directory = options.directory;
-    this.#unsynced = `unsynced ${options.bootId}`;
+  constructor(directory: string, deps: { readonly files: FileSystem; readonly logger: Logger }) {
+    this.#directory = directory;
     this.#files = deps.files;
     this.#logger = deps.logger;
     this.#stored = this.#read();
-    this.#isSuspect = ![undefined, "synced", this.#unsynced].includes(this.#stored);
+    this.#isSuspect = this.#stored !== undefined && this.#stored !== "synced";
   }
 
   /** Whether the log may lack entries that this node has acknowledged. */
@@ -99,22 +91,19 @@ export class SyncMark {
   }
 
   #store(): void {
-    const trusted = this.#isSynced ? "synced" : this.#unsynced;
-    const state = this.#isSuspect || this.#isIncomplete ? "suspect" : trusted;
-    if (state === this.#stored) return;
+    const state = this.#isSynced && !this.#isSuspect && !this.#isIncomplete ? "synced" : "suspect";
+    if (state === this.#stored && this.#isDurable) return;
     const path = join(this.#directory, NAME);
     const isNew = this.#stored === undefined;
-    // After a reboot, "suspect" and "unsynced" mean the same. So a change between these two need not wait for the disk.
-    const mustSync = state === "synced" || !this.#isDurablyUnsynced;
-    this.#isDurablyUnsynced = false;
+    this.#isDurable = false;
     let file: LogFile | undefined;
     try {
       file = this.#files.open(path, isNew ? "create" : "write");
       this.#stored = "";
-      this.#write(file, state, mustSync);
+      this.#write(file, state);
       if (isNew) this.#files.syncDirectory(this.#directory);
       this.#stored = state;
-      this.#isDurablyUnsynced = state !== "synced";
+      this.#isDurable = true;
     } catch (error) {
       this.#logger.warn({ path, reason: messageOf(error) }, "could not record whether the log is synced");
     } finally {
@@ -122,7 +111,7 @@ export class SyncMark {
     }
   }
 
-  #write(file: LogFile, state: string, mustSync: boolean): void {
+  #write(file: LogFile, state: string): void {
     try {
       file.write(Buffer.from(`${state.padEnd(SIZE_BYTES - 1)}\n`, "latin1"), { start: 0, end: SIZE_BYTES }, 0);
     } catch (error) {
@@ -131,7 +120,7 @@ export class SyncMark {
       file.truncate(0);
       throw error;
     } finally {
-      if (mustSync) file.syncNow();
+      file.syncNow();
     }
   }
 }

@@ -10,8 +10,7 @@ type Step = "kill" | "powerCut" | "stop" | "reboot" | "caughtUp" | FsyncPolicy;
 /** Runs the steps, and returns whether the log is then suspect. The node restarts after each step that ends its process. */
 async function isSuspectAfter(fsync: FsyncPolicy, steps: readonly Step[]): Promise<boolean | undefined> {
   const machine = new ReplicaMachine();
-  let boot = 0;
-  await machine.start({ fsync, bootId: "0" });
+  await machine.start({ fsync, hasSyncMark: true });
   for (const step of steps) {
     if (step === "caughtUp") machine.plane.syncMark?.clearSuspicion();
     else if (step === "always" || step === "everysec" || step === "no") {
@@ -21,7 +20,7 @@ async function isSuspectAfter(fsync: FsyncPolicy, steps: readonly Step[]): Promi
       if (step === "stop" || step === "reboot") await machine.plane.stop();
       const isDark = step === "powerCut" || step === "reboot";
       await machine.crash(isDark ? "powerCut" : "kill");
-      await machine.start({ fsync, bootId: String(isDark ? ++boot : boot) });
+      await machine.start({ fsync, hasSyncMark: true });
     }
   }
   return machine.plane.syncMark?.isSuspect;
@@ -29,14 +28,15 @@ async function isSuspectAfter(fsync: FsyncPolicy, steps: readonly Step[]): Promi
 
 test.each<[FsyncPolicy, Step[], boolean]>([
   ["everysec", [], false],
-  ["everysec", ["kill"], false],
+  ["everysec", ["kill"], true],
+  ["everysec", ["stop"], false],
   ["everysec", ["reboot"], false],
   ["everysec", ["powerCut"], true],
   ["everysec", ["stop", "powerCut"], true],
   ["everysec", ["powerCut", "kill"], true],
   ["everysec", ["powerCut", "reboot"], true],
   ["everysec", ["powerCut", "always", "stop"], true],
-  ["everysec", ["powerCut", "caughtUp", "kill"], false],
+  ["everysec", ["powerCut", "caughtUp", "stop"], false],
   ["everysec", ["powerCut", "caughtUp", "powerCut"], true],
   ["always", ["powerCut"], false],
   ["always", ["no", "powerCut"], true],
@@ -48,21 +48,26 @@ test.each<[FsyncPolicy, Step[], boolean]>([
   },
 );
 
-test("an empty sync-mark file means that the log may have lost writes", () => {
+test.each([
+  ["", true],
+  ["unsynced 0e9c2f4e-6b1d-4c57-9a55-0c1f6f1f7a42/2049", true],
+  ["suspect", true],
+  ["synced", false],
+])("with the mark %j of an earlier release, the log is suspect: %s", (state, isSuspect) => {
   const files = new MemoryFileSystem();
-  files.makeDirectory("/data");
-  files.open("/data/sync-mark", "create").close();
-  expect(new SyncMark({ directory: "/data", bootId: "0" }, { files, logger: silentLogger }).isSuspect).toBe(true);
+  const bytes = Buffer.from(state && `${state.padEnd(127)}\n`);
+  files.open("/data/sync-mark", "create").write(bytes, { start: 0, end: bytes.length }, 0);
+  expect(new SyncMark("/data", { files, logger: silentLogger }).isSuspect).toBe(isSuspect);
 });
 
-test("a change of suspicion needs no sync while the log is unsynced, because a reboot makes it suspect anyway", () => {
+test("a change of suspicion needs no sync while the log is unsynced, because the next start suspects it anyway", () => {
   const files = new MemoryFileSystem();
-  const open = (bootId: string) => new SyncMark({ directory: "/data", bootId }, { files, logger: silentLogger });
-  const mark = open("0");
+  const open = () => new SyncMark("/data", { files, logger: silentLogger });
+  const mark = open();
   mark.setSynced(true);
   mark.setSynced(false);
   mark.setIncomplete(true);
-  expect([files.syncCount, open("0").isSuspect]).toEqual([2, true]);
+  mark.setIncomplete(false);
   files.losePower(1);
-  expect(open("1").isSuspect).toBe(true);
+  expect([files.syncCount, open().isSuspect]).toEqual([2, true]);
 });

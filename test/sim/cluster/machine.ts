@@ -212,7 +212,7 @@ export class NodeProcess {
       {
         identity,
         fsync: around.shape.fsync,
-        bootId: String(machine.bootCount),
+        hasSyncMark: true,
         hashKeyOf: (table) => hashKeyOf(topology(), table),
         hasPeers: (table, slot) => awaitsRole(topology(), table, slot),
         hasOrderedKeys: (table) => topology()?.tables.get(table)?.orderedKeys === true,

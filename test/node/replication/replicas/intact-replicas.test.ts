@@ -26,7 +26,7 @@ class Followers {
   static async start(table: Table): Promise<Followers> {
     const machine = await ReplicaMachine.withReplicas(2);
     await machine.crash("kill");
-    await machine.start({ bootId: "0" });
+    await machine.start({ hasSyncMark: true });
     return new Followers(machine, table);
   }
 
@@ -67,7 +67,7 @@ class Followers {
 
   async isSuspectAfterRestart(): Promise<boolean | undefined> {
     await this.machine.crash("kill");
-    await this.machine.start({ bootId: "0" });
+    await this.machine.start({ hasSyncMark: true });
     return this.machine.plane.syncMark?.isSuspect;
   }
 }
