@@ -72,8 +72,11 @@ const MARK = "set-aside";
  * Retries are needed while another process is removing the stale lock of a dead process, which takes microseconds.
  */
 const LOCK_ATTEMPTS = 100;
+const DATA = [DATABASE, "binlog", "lost-writes"];
+/** The files that a running node replaces as a whole. It may write them again after its directory has been emptied. */
+const REWRITTEN = ["topology.json", "notifications.json"];
 /** The files and directories that belong to a node id, and are quarantined with it. */
-const OWNED = [DATABASE, "binlog", "lost-writes", "topology.json", "notifications.json"];
+const OWNED = [...DATA, ...REWRITTEN];
 
 export interface DataIdentity {
   readonly formatVersion: number;
@@ -208,6 +211,10 @@ export class DataDirectory {
     return existsSync(join(this.path, MARK));
   }
 
+  get identityPath(): string {
+    return join(this.path, IDENTITY);
+  }
+
   get databasePath(): string {
     return join(this.path, DATABASE);
   }
@@ -224,11 +231,11 @@ export class DataDirectory {
     return join(this.path, "lost-writes");
   }
 
-  /** Releases the directory's lock. */
+  /** Releases the directory's lock, unless the directory has been emptied. */
   release(): void {
     if (!this.#isHeld) return;
     this.#isHeld = false;
-    unlinkSync(join(this.path, LOCK));
+    rmSync(join(this.path, LOCK), { force: true });
   }
 }
 
@@ -386,7 +393,7 @@ function retiredPath(path: string, node: NodeId): string {
 }
 
 function createIdentity(path: string, options: DataDirectoryOptions): DataIdentity {
-  const left = OWNED.filter((name) => existsSync(join(path, name)));
+  const left = DATA.filter((name) => existsSync(join(path, name)));
   if (left.length > 0) {
     throw new OperatingError(
       "DataWithoutIdentity",
@@ -394,6 +401,7 @@ function createIdentity(path: string, options: DataDirectoryOptions): DataIdenti
       { data: { path } },
     );
   }
+  for (const name of REWRITTEN) rmSync(join(path, name), { force: true });
   const node = options.node ?? (randomBytes(16).toString("hex") as NodeId);
   const identity: DataIdentity = {
     formatVersion: EXACT_FORMAT_VERSION,

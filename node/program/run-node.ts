@@ -17,6 +17,7 @@ import { setAsideRetired } from "../engine/data-directory.ts";
 import { createNode } from "../node.ts";
 import type { NodeOptions } from "../options/node-options.ts";
 import { DAMAGE_FOUND } from "../storage/damage-watch.ts";
+import { IDENTITY_GONE } from "../storage/identity-watch.ts";
 import { askToBeReplaced, isDataFault } from "./replace-data.ts";
 
 /** The time limit for a shutdown. It stays below the pod's termination grace period of 60 s. */
@@ -71,8 +72,8 @@ async function runOnce(options: NodeOptions, deps: RunDeps & { readonly keepsDam
   const stopped = started.catch(() => undefined).then(() => node.stop());
   await withinLimit(stopped, deps.stopLimitMs ?? STOP_LIMIT_MS).catch((error: unknown) => {
     if (codeOf(error) === "NotStopped") loggerOf(options).error({}, messageOf(error));
-    // A node with damaged data may fail to flush while it stops. Ignore that error, and report the damage instead.
-    else if (isDataFault(reason) || codeOf(reason) === DAMAGE_FOUND) return;
+    // A node with damaged or deleted data may fail to flush while it stops. Ignore that error, and report its cause instead.
+    else if (isDataFault(reason) || codeOf(reason) === DAMAGE_FOUND || codeOf(reason) === IDENTITY_GONE) return;
     throw error;
   });
   return reason;

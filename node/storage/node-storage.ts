@@ -26,6 +26,7 @@ import type { NodeOptions } from "../options/node-options.ts";
 import { Conversion } from "./conversion.ts";
 import { DamageWatch, type DamageWatchDeps } from "./damage-watch.ts";
 import { DataCheck } from "./data-check.ts";
+import { IdentityWatch } from "./identity-watch.ts";
 import { IndexMemory } from "./index-memory.ts";
 import { NodeStore } from "./node-store.ts";
 import { DiskSpace } from "./space/disk-space.ts";
@@ -143,7 +144,8 @@ export class NodeStorage {
     });
     this.#space = new DiskSpace(plane, { directory: directory.path, store, clock, log });
     if (store.damageAtOpen !== undefined) this.damage.report(store.damageAtOpen);
-    return [this.#disk, this.meter, this.#space, this.#indexes, this.check];
+    const identity = new IdentityWatch(directory.identityPath, this.#deps);
+    return [identity, this.#disk, this.meter, this.#space, this.#indexes, this.check];
   }
 
   readonly #createStore = (location: string): RocksStore => {

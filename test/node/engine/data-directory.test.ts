@@ -131,6 +131,14 @@ test("a directory is refused if identity.json is too new, corrupt, or missing al
   expect(() => DataDirectory.open({ path, cluster })).toThrow(coded("DataWithoutIdentity"));
 });
 
+test("a new node discards the topology that its predecessor wrote into an emptied directory", () => {
+  const path = fresh();
+  mkdirSync(path, { recursive: true });
+  writeFileSync(join(path, "topology.json"), "{}");
+  DataDirectory.open({ path, cluster }).release();
+  expect(readdirSync(path)).toEqual(["identity.json"]);
+});
+
 test("a node keeps its id from the first start, and can join only one cluster", () => {
   const path = fresh();
   const first = DataDirectory.open({ path, cluster: undefined });

@@ -65,7 +65,6 @@ export class Machine {
   readCounters: ReadCounters = () => undefined;
   /** The times at which the machine's process ended while most peers could still reach it. */
   readonly suddenEndsMs: number[] = [];
-  bootCount = 0;
   /**
    * Whether to create the file `restored` in the data directory before the next start, as an administrator does after a restore.
    */
@@ -107,7 +106,6 @@ export class Machine {
     const { session } = this.around.managers;
     if (session?.state && !session.leadership.viewOf(session.state).absences.has(this.id))
       this.suddenEndsMs.push(world.nowMs);
-    if (crash !== "kill") this.bootCount++;
     if (this.node) this.node.process.isAlive = false;
     this.node = undefined;
     if (crash !== "kill") network.dark.add(this.host);
