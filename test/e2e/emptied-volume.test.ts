@@ -28,7 +28,8 @@ test("a leader hands over its slots with every acknowledged write, stops, and re
   const acknowledged: string[] = [];
   let isWriting = true;
   const writing = (async () => {
-    for (let i = 0; isWriting; i++) if (await redis.set(`key${i}`, "v").catch(() => false)) acknowledged.push(`key${i}`);
+    for (let i = 0; isWriting; i++)
+      if (await redis.set(`key${i}`, "v").catch(() => false)) acknowledged.push(`key${i}`);
   })();
   await waitFor(() => acknowledged.length > 100);
   empty(cluster, leader);

@@ -5,7 +5,9 @@ import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { nodeOptions } from "../../../node/options/node-options.ts";
 
 function setUp(flags: Readonly<Record<string, string>> = {}) {
-  const started = readOptions(nodeOptions, [{ describe: (name) => name, values: { managers: "http://127.0.0.1:1", ...flags } }]);
+  const started = readOptions(nodeOptions, [
+    { describe: (name) => name, values: { managers: "http://127.0.0.1:1", ...flags } },
+  ]);
   const changed = new Set<() => void>();
   const sets: string[] = [];
   const warnings: string[] = [];

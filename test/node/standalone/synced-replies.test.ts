@@ -21,7 +21,9 @@ async function start(fsync: string | undefined) {
   await clients[0].call("WAITAOF", 1, 0, 0);
   const { fdatasync } = fs;
   const held: (() => void)[] = [];
-  const background = vi.spyOn(fs, "fdatasync").mockImplementation((fd, done) => void held.push(() => fdatasync(fd, done)));
+  const background = vi
+    .spyOn(fs, "fdatasync")
+    .mockImplementation((fd, done) => void held.push(() => fdatasync(fd, done)));
   const blocking = vi.spyOn(fs, "fdatasyncSync");
   syncBuiltinESMExports();
   const release = () => {
@@ -41,7 +43,11 @@ async function start(fsync: string | undefined) {
 
 test("fsync defaults to `always` only without managers", () => {
   const read = (values: Record<string, string>) => readOptions(nodeOptions, [{ describe: String, values }]).fsync;
-  expect([read({}), read({ managers: "http://127.0.0.1:1" }), read({ fsync: "no" })]).toEqual(["always", "everysec", "no"]);
+  expect([read({}), read({ managers: "http://127.0.0.1:1" }), read({ fsync: "no" })]).toEqual([
+    "always",
+    "everysec",
+    "no",
+  ]);
 });
 
 test.each([
@@ -52,7 +58,10 @@ test.each([
   const [writer, reader, other] = clients;
   const answered: string[] = [];
   const pipeline = fsync === undefined ? writer.pipeline() : writer.pipeline().config("SET", "appendfsync", "always");
-  const written = pipeline.set("key", "new").exec().finally(() => answered.push("write"));
+  const written = pipeline
+    .set("key", "new")
+    .exec()
+    .finally(() => answered.push("write"));
   await waitFor(() => held.length > 0);
   const read = reader.get("key").finally(() => answered.push("read"));
   await waitFor(async () => /^cmdstat_get:/m.test(await other.info("commandstats")));

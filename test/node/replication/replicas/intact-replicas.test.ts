@@ -26,7 +26,7 @@ class Followers {
   static async start(table: Table): Promise<Followers> {
     const machine = await ReplicaMachine.withReplicas(2);
     await machine.crash("kill");
-    await machine.start({ hasSyncMark: true });
+    await machine.start({ hasSyncMark: true, fsync: "always" });
     return new Followers(machine, table);
   }
 
@@ -67,7 +67,7 @@ class Followers {
 
   async isSuspectAfterRestart(): Promise<boolean | undefined> {
     await this.machine.crash("kill");
-    await this.machine.start({ hasSyncMark: true });
+    await this.machine.start({ hasSyncMark: true, fsync: "always" });
     return this.machine.plane.syncMark?.isSuspect;
   }
 }
