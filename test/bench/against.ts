@@ -7,12 +7,12 @@
  *
  *   --local         skips the forwarded loads
  *   --pipeline 16   runs only this pipeline depth, instead of 16 and 1
+ *   --synchronous   gives this checkout a synchronous table, instead of an asynchronous one
  *   --length 3      sends three times as many requests
  */
 
 import { execFile, execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { resolve } from "node:path";
 import { parseArgs, promisify } from "node:util";
 import { BenchCluster } from "./harness/bench-cluster.ts";
 import { runRedisBenchmark } from "./harness/redis-benchmark.ts";
@@ -23,6 +23,7 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     local: { type: "boolean", default: false },
+    synchronous: { type: "boolean", default: false },
     pipeline: { type: "string", multiple: true, default: ["16", "1"] },
     length: { type: "string", default: "1" },
   },
@@ -33,12 +34,6 @@ const commands = named.length > 0 ? named : ["set", "get"];
 const LOADS = (values.local ? (["leader"] as const) : (["leader", "other"] as const)).flatMap((at) =>
   commands.flatMap((command) => values.pipeline.map(Number).map((pipeline) => ({ at, command, pipeline }))),
 );
-
-/** Returns the fields that make a table asynchronous. Up to 0.7.0, that was the default, and there was no such field. */
-function asynchronousIn(root: string): { readonly replication?: "Asynchronous" } {
-  const schema = readFileSync(join(root, "operator/api/v1alpha1/pika-table.ts"), "utf8");
-  return /^\s+replication:/m.test(schema) ? { replication: "Asynchronous" } : {};
-}
 
 function pin(pid: number, cores: string): void {
   execFileSync("taskset", ["--all-tasks", "--pid", "--cpu-list", cores, `${pid}`]);
@@ -70,7 +65,7 @@ async function sample(cluster: BenchCluster, load: (typeof LOADS)[number], share
 const results = LOADS.map((): { theirs: number; ours: number }[] => []);
 for (let round = 0; round < Number(rounds); round++) {
   const clusters = [resolve(other), ROOT].map(
-    (root) => new BenchCluster({ nodeCount: 2, slotCount: 1, replicaCount: 1, root, table: asynchronousIn(root) }),
+    (root) => new BenchCluster({ nodeCount: 2, slotCount: 1, replicaCount: 1, root, isSynchronous: values.synchronous }),
   );
   try {
     pin(process.pid, "0,1");

@@ -8,7 +8,8 @@
  *   --rounds 3, --quick   shorten the run. `--quick` gives `modules` a tenth of its data.
  *   --long                gives `memory` 10 GB of data
  *   --data-scale 0.1      scales the data, but not the memory, of `beyond-memory*`, `abandoned-reads` and `backup`
- *   --cases a,b           selects cases of `large-commands` (such as zunionstore,lrem) or of `kvrocks` (such as mset,lpush)
+ *   --cases a,b           selects cases of `large-commands` (such as zunionstore,lrem), `kvrocks` (such as mset,lpush)
+ *                         or `synchronous` (together, spread, distant, cold and rivals)
  *   --keep DIRECTORY      keeps the data of `beyond-memory-keys` and `beyond-memory-30gb` for later runs
  *   --root CHECKOUT       measures another checkout in `beyond-memory-keys`, `beyond-memory-30gb`, `large-commands`,
  *                         `abandoned-reads` and `slow-follower`. `queues` compares this checkout with it.
@@ -16,7 +17,7 @@
  *                         size the cases of `moves`. A slot size or count of 0 skips its case.
  *   --move-mibps N        overrides the default bandwidth limit in `moves`
  *
- * All `beyond-memory*` parts need root, Go and micromamba. `kvrocks` and `modules` need micromamba.
+ * All `beyond-memory*` parts need root, Go and micromamba. `kvrocks`, `synchronous` and `modules` need micromamba.
  * `backup` and `standby` need micromamba and 30 GB of disk.
  */
 
@@ -43,6 +44,7 @@ import { benchMoves, type MoveOptions } from "./cluster/moves.ts";
 import { benchQueues } from "./cluster/queues.ts";
 import { benchSlowFollower } from "./cluster/slow-follower.ts";
 import { benchStandby } from "./cluster/standby.ts";
+import { benchSynchronous } from "./cluster/synchronous.ts";
 import { judgeBesideRedis } from "./harness/judge-rows.ts";
 import { printJudgement } from "./harness/judgement.ts";
 import { loadsOf } from "./harness/loads.ts";
@@ -100,6 +102,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   "slow-follower": ["A follower with slow reads", benchSlowFollower],
   restart: ["Restart after a kill", benchRestart],
   failover: ["Failover and hand-over", benchFailover],
+  synchronous: ["The price of the default table", benchSynchronous],
   consistent: ["Consistent tables", benchConsistent],
   "idle-slots": ["Idle consistent slots", benchIdleSlots],
   moves: ["Moving a slot", benchMoves],
@@ -195,7 +198,7 @@ async function main(): Promise<void> {
     if (name === "failover" && !(hasEtcd() && canRun("the benchmark of failovers", findSealLack()))) continue;
     if (name.startsWith("beyond-memory") && !canLimitMemory()) continue;
     if (
-      (name === "modules" || name === "kvrocks") &&
+      (name === "modules" || name === "kvrocks" || name === "synchronous") &&
       !canRun("the benchmark beside Kvrocks", hasMicromamba() ? "" : MICROMAMBA_ADVICE)
     )
       continue;

@@ -27,7 +27,7 @@ const TESTS = { SET: 1, GET: 1, INCR: 1, LPUSH: 1, RPOP: 1, SADD: 1, HSET: 1, ZA
 const REQUESTS = { 1: 20_000, 16: 60_000 };
 const LOAD = { clients: 50, keyspace: 100_000, valueBytes: 100 };
 
-function kvrocks(...extra: readonly string[]): ServerCommand {
+export function kvrocks(...extra: readonly string[]): ServerCommand {
   return {
     name: "Kvrocks",
     command: installCondaProgram(KVROCKS, "kvrocks"),

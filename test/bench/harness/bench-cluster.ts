@@ -2,10 +2,11 @@
  * A benchmark's cluster under `pika up`. Writes its manifest, starts and stops it, and exposes its ports, pids and file sizes.
  */
 
-import { globSync, mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { present } from "../../../node/base/assert.ts";
+import { hasTransition } from "../../../node/base/transitions.ts";
 import type { TableQuota } from "../../../node/meta/tables/table-quota.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
 import { findPortBase, LocalClusterProcess } from "../../support/processes/local-cluster.ts";
@@ -25,6 +26,8 @@ export interface ClusterShape {
   readonly maxClients?: number;
   readonly leaders?: "Together";
   readonly consistency?: "Consistent";
+  /** Whether the tables keep the default mode. Otherwise they are asynchronous, like the rivals and the earlier releases. */
+  readonly isSynchronous?: boolean;
   /** Extra fields for the spec of the table `default`. */
   readonly table?: Readonly<Record<string, unknown>>;
   /** The values of the Secret `passwords`, by key. */
@@ -38,9 +41,12 @@ export interface ClusterShape {
 function manifestOf(local: LocalClusterProcess, shape: ClusterShape, backup?: object): string {
   const { slotCount: slots, replicaCount: replicas, leaders, consistency, quotas = {} } = shape;
   const config = { memoryBytes: shape.memory, maxClients: shape.maxClients, ioThreads: shape.ioThreads };
-  const tables: Record<string, object> = { default: { slots, replicas, leaders, consistency, ...shape.table } };
+  const { version } = JSON.parse(readFileSync(join(shape.root ?? ROOT, "package.json"), "utf8"));
+  const mustOptOut = !shape.isSynchronous && consistency === undefined && hasTransition({ version }, "synchronousTables");
+  const common = { slots, replicas, ...(mustOptOut && { replication: "Asynchronous" }) };
+  const tables: Record<string, object> = { default: { ...common, leaders, consistency, ...shape.table } };
   for (const [name, quota] of Object.entries(quotas))
-    tables[name] = { slots, replicas, quota: { ...quota, maxBytes: quota.maxBytes?.toString() } };
+    tables[name] = { ...common, quota: { ...quota, maxBytes: quota.maxBytes?.toString() } };
   const manifest = local.manifestOf({ nodes: { replicas: shape.nodeCount, config }, backup }, tables);
   const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "passwords" }, stringData: shape.passwords };
   return shape.passwords ? `${manifest}\n---\n${JSON.stringify(secret)}` : manifest;

@@ -4,6 +4,8 @@ import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 
 export interface BenchmarkRun {
+  /** Defaults to loopback. */
+  readonly host?: string;
   readonly port: number;
   /** The arguments that tell redis-benchmark what to send: a built-in test such as `["-t", "set"]`, or a command to repeat. */
   readonly what: readonly string[];
@@ -31,7 +33,7 @@ const execute = promisify(execFile);
 /** @throws Error with redis-benchmark's output if the server replied with an error or the run timed out. */
 export async function runRedisBenchmark(run: BenchmarkRun): Promise<BenchmarkResult> {
   const random = run.keyspace > 0 ? ["-r", `${run.keyspace}`] : [];
-  const args = ["-h", "127.0.0.1", "-p", `${run.port}`, "-c", `${run.clients}`, "-n", `${run.requests}`];
+  const args = ["-h", run.host ?? "127.0.0.1", "-p", `${run.port}`, "-c", `${run.clients}`, "-n", `${run.requests}`];
   const shape = ["-P", `${run.pipeline}`, "-d", `${run.valueBytes}`, "--precision", "3", ...random];
   const { stdout, stderr } = await execute("redis-benchmark", [...args, ...shape, ...run.what], {
     timeout: DEADLINE_MS,
