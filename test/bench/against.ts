@@ -65,7 +65,8 @@ async function sample(cluster: BenchCluster, load: (typeof LOADS)[number], share
 const results = LOADS.map((): { theirs: number; ours: number }[] => []);
 for (let round = 0; round < Number(rounds); round++) {
   const clusters = [resolve(other), ROOT].map(
-    (root) => new BenchCluster({ nodeCount: 2, slotCount: 1, replicaCount: 1, root, isSynchronous: values.synchronous }),
+    (root) =>
+      new BenchCluster({ nodeCount: 2, slotCount: 1, replicaCount: 1, root, isSynchronous: values.synchronous }),
   );
   try {
     pin(process.pid, "0,1");

@@ -11,7 +11,7 @@ import { Cloud } from "../../support/cloud/cloud.ts";
 import { writeAll } from "../../support/cloud/hot-cluster.ts";
 import { makeValue } from "../../support/cloud/hot-set.ts";
 import { readVolumeVariable, Volume } from "../../support/cloud/volume.ts";
-import { type ClusterMember, type Machines, MANAGER, ProcessCluster } from "../../support/processes/process-cluster.ts";
+import { type ClusterMember, MANAGER, type Machines, ProcessCluster } from "../../support/processes/process-cluster.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { formatJudgement, type Judged } from "../harness/judgement.ts";
 import { type BenchmarkRun, runRedisBenchmark } from "../harness/redis-benchmark.ts";
@@ -136,7 +136,9 @@ class SwitchedTable {
     await cluster.putTable("default", { slots: 64, replicas: 2, leaders, replication });
     await waitFor(async () => (await cluster.ask((client) => client.table("default"))).mode === replication);
     const { epoch } = await cluster.whenReady();
-    await waitFor(async () => (await cluster.ask((client) => client.nodes())).every((node) => (node.epoch ?? 0) >= epoch));
+    await waitFor(async () =>
+      (await cluster.ask((client) => client.nodes())).every((node) => (node.epoch ?? 0) >= epoch),
+    );
   }
 
   /** Runs a load, and returns its rate. The writes are flushed afterwards, so that they do not slow down the next load. */
@@ -208,12 +210,21 @@ async function compareCold(table: SwitchedTable, rounds: number): Promise<Judged
 
 /** Compares the default table with each rival at its defaults, and with the faster of the two when they sync every write. */
 async function compareRivals(table: SwitchedTable, rounds: number): Promise<Judged[]> {
-  const redis = (...extra: string[]): ServerCommand => ({ ...REDIS, args: (...at) => [...REDIS.args(...at), ...extra] });
+  const redis = (...extra: string[]): ServerCommand => ({
+    ...REDIS,
+    args: (...at) => [...REDIS.args(...at), ...extra],
+  });
   const rivals: readonly [name: string, make: (primary?: number) => ServerCommand][] = [
     ["redis-server, everysec", (port) => redis(...(port ? ["--replicaof", "127.0.0.1", `${port}`] : []))],
     ["Kvrocks, unsynced", (port) => kvrocks(...(port ? ["--slaveof", `127.0.0.1 ${port}`] : []))],
-    ["redis-server, always", (port) => (port ? redis("--replicaof", "127.0.0.1", `${port}`) : redis("--appendfsync", "always"))],
-    ["Kvrocks, synced", (port) => (port ? kvrocks("--slaveof", `127.0.0.1 ${port}`) : kvrocks("--rocksdb.write_options.sync", "yes"))],
+    [
+      "redis-server, always",
+      (port) => (port ? redis("--replicaof", "127.0.0.1", `${port}`) : redis("--appendfsync", "always")),
+    ],
+    [
+      "Kvrocks, synced",
+      (port) => (port ? kvrocks("--slaveof", `127.0.0.1 ${port}`) : kvrocks("--rocksdb.write_options.sync", "yes")),
+    ],
   ];
   const servers: ServerProcess[] = [];
   try {
@@ -224,7 +235,9 @@ async function compareRivals(table: SwitchedTable, rounds: number): Promise<Judg
       primaries.push({ host: "127.0.0.1", port: primary.port });
     }
     for (const primary of primaries)
-      await waitFor(async () => /connected_slaves:1\s+slave0:(?!.*state=wait)/.test(String(await ask(primary, "INFO"))));
+      await waitFor(async () =>
+        /connected_slaves:1\s+slave0:(?!.*state=wait)/.test(String(await ask(primary, "INFO"))),
+      );
     await table.switchTo("Synchronous");
     const ours: number[] = [];
     const theirs = rivals.map((): number[] => []);

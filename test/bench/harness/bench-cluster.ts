@@ -42,7 +42,8 @@ function manifestOf(local: LocalClusterProcess, shape: ClusterShape, backup?: ob
   const { slotCount: slots, replicaCount: replicas, leaders, consistency, quotas = {} } = shape;
   const config = { memoryBytes: shape.memory, maxClients: shape.maxClients, ioThreads: shape.ioThreads };
   const { version } = JSON.parse(readFileSync(join(shape.root ?? ROOT, "package.json"), "utf8"));
-  const mustOptOut = !shape.isSynchronous && consistency === undefined && hasTransition({ version }, "synchronousTables");
+  const mustOptOut =
+    !shape.isSynchronous && consistency === undefined && hasTransition({ version }, "synchronousTables");
   const common = { slots, replicas, ...(mustOptOut && { replication: "Asynchronous" }) };
   const tables: Record<string, object> = { default: { ...common, leaders, consistency, ...shape.table } };
   for (const [name, quota] of Object.entries(quotas))
