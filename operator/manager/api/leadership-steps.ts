@@ -13,7 +13,7 @@ import { describeFinding } from "../../diagnosis/finding.ts";
 import { type ClusterState, findNode, findTable, unfitnessOf } from "../core/cluster-state.ts";
 import { changeSlots } from "../core/slot-changes.ts";
 import { isLed } from "../core/status.ts";
-import { LONG_REPLAY_MS, replayMsOf } from "../failover/core/backlogs.ts";
+import { hasLongBacklog } from "../failover/core/backlogs.ts";
 import {
   explainBlocker,
   type FailoverView,
@@ -169,7 +169,7 @@ async function replaceLeader(
     ),
   );
   const hasSlowFollower = left.some(({ slot }) =>
-    slot.replicas.some((one) => (replacement.to ?? one.node) === one.node && replayMsOf(one, view) > LONG_REPLAY_MS),
+    slot.replicas.some((one) => (replacement.to ?? one.node) === one.node && hasLongBacklog(one, view)),
   );
   const ofLeader = isInProgress
     ? "their followers are catching up, and will then take over"

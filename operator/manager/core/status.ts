@@ -7,7 +7,7 @@ import type { RestartSafetyReply, SlotCounts, StatusReply } from "../../../node/
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import { listDynamic } from "../../../node/meta/tables/table-users.ts";
 import { leavingOf, uncountedOf } from "../../../node/meta/topology/slot-moves.ts";
-import type { Consistency, SlotAssignment } from "../../../node/meta/topology/topology.ts";
+import type { Consistency, Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { votersOf } from "../../../node/meta/topology/voters.ts";
 import type { TableFacts } from "../../diagnosis/facts.ts";
 import { canSpare, consensusOf, hasElectedLeader, isIntact, lacksMajority } from "../consensus/core/majorities.ts";
@@ -54,6 +54,11 @@ export function countSlots(state: ClusterState, record: TableRecord, observed: O
 /** The replica that must not be relied on, because a move may drop it at any moment. */
 function departingOf(slot: SlotAssignment): ReplicaId | undefined {
   return usesSet(slot) ? leavingOf(slot) : uncountedOf(slot);
+}
+
+/** Whether the replica is in sync in the slot's current term. */
+export function isInSyncNow(slot: SlotAssignment, replica: Replica, observed: Observations): boolean {
+  return isReplicaInSync(replica, observed) && observed.positionOf(replica.id)?.term === slot.term;
 }
 
 export function isLed(slot: SlotAssignment, observed: Observations): boolean {

@@ -32,18 +32,12 @@ import {
   planFailover,
   type Replacement,
 } from "./core/failover.ts";
-import {
-  cancelHandOvers,
-  finishHandOvers,
-  planRelief,
-  relieveReplaying,
-  relieveUnfit,
-  settleMarks,
-} from "./core/hand-overs.ts";
+import { relieveFaulty } from "./core/faulty-leaders.ts";
+import { cancelHandOvers, finishHandOvers, planRelief, settleMarks } from "./core/hand-overs.ts";
 import { spreadLeaders } from "./core/leader-spread.ts";
 import { hasHeardVoters, isFenced, type NodeReports, planLeases } from "./core/leases.ts";
 import type { LossView } from "./core/loss-window.ts";
-import { relieveSlow, replaceStalled, type Stalls } from "./core/slow-disks.ts";
+import { replaceStalled, type Stalls } from "./core/slow-disks.ts";
 import { explainWaitingLeaders } from "./core/waiting-leaders.ts";
 import { type Absence, findAbsences } from "./core/witnesses.ts";
 import { FailureDetector } from "./failure-detector.ts";
@@ -116,9 +110,10 @@ export class Leadership {
   readonly #markedMs = new WeakMap<SlotAssignment, number>();
   #finishedMs = Number.NEGATIVE_INFINITY;
   #failed: readonly NodeId[] = [];
-  /** The early failover that the last check has asked for, because of a stalled disk. */
-  #stalled: Replacement | undefined;
-  #lastStallFailover: { readonly node: NodeId; readonly atMs: number } | undefined;
+  /** The early failovers that the last check has asked for, because of stalled disks. */
+  #stalled: readonly Replacement[] = [];
+  /** When each node was last failed over because of a stalled disk. */
+  readonly #stallFailoverMs = new Map<NodeId, number>();
   /** For each node whose lease is revoked, the time of the revocation. */
   #revokedMs = new Map<NodeId, number>();
   #timer: Timer | undefined;
@@ -223,13 +218,8 @@ export class Leadership {
     const { clock, heartbeats } = this.#deps;
     const threadOf = (node: NodeId) => heartbeats.of(node)?.load?.thread;
     const loadView = { ...view, wallMs: clock.wallMs(), threadOf, isLeftAlone };
-    // These planners do not see the waiting hand-overs, so a leader with a fault never waits for a warming.
-    const evacuated = relieveSlow(
-      relieveUnfit(relieved, hasFailed, view),
-      { ...this.#listStalls(view), hasFailed },
-      view,
-    );
-    const rescued = relieveReplaying(evacuated, hasFailed, view);
+    // This planner does not see the waiting hand-overs, so a leader with a fault never waits for a warming.
+    const rescued = relieveFaulty(relieved, { ...this.#listStalls(view), hasFailed }, view);
     const byLoad = (next: ClusterState) => this.#loadSpread.plan(next, loadView);
     const byCount = (next: ClusterState) =>
       spreadLeaders(next, { isLeftAlone, guard: this.#loadSpread.guardOf(next) }, view);
@@ -310,7 +300,7 @@ export class Leadership {
       const reached = memberIds(state).filter((node) => !view.absences.has(node) && this.#isSettled);
       const stranding = reached.filter((node) => isStranding(state, node, view));
       this.#failed = [...this.#detector.findFailed(state, view.absences), ...stranding];
-      this.#stalled = this.#isSettled ? replaceStalled(state, this.#listStalls(view), view) : undefined;
+      this.#stalled = this.#isSettled ? replaceStalled(state, this.#listStalls(view), view) : [];
       const next = planFailover(state, this.#replacements(state, view.nowMs), view);
       this.#nextCheckMs = view.nowMs + CHECK_SHARE * (clock.monotonicMs() - view.nowMs);
       return next;
@@ -326,8 +316,9 @@ export class Leadership {
   }
 
   #listStalls({ absences, nowMs }: ReturnType<Leadership["viewOf"]>): Stalls {
-    const last = this.#lastStallFailover;
-    const replaced = last !== undefined && nowMs - last.atMs < DISK_RECOVERY_MS ? [last.node] : [];
+    const replaced = [...this.#stallFailoverMs].flatMap(([node, atMs]) =>
+      nowMs - atMs < DISK_RECOVERY_MS ? node : [],
+    );
     return { blocked: this.#detector.listStalled(absences), replaced };
   }
 
@@ -336,7 +327,7 @@ export class Leadership {
     const found = [
       ...restarted.map((node) => ({ node, isRestarted: true })),
       ...this.#failed.map((node) => ({ node })),
-      ...(this.#stalled ? [this.#stalled] : []),
+      ...this.#stalled,
     ];
     return [...this.requested, ...(isAutomatic(state) ? found : [])];
   }
@@ -357,8 +348,8 @@ export class Leadership {
       const { node } = present(id && before.nodes.get(id), "a node that was replaced");
       const lossy = its.filter(({ slot, now }) => !hasSetMembers(slot) || now?.acceptsLoss);
       const missingEntries = lossy.reduce((sum, { slot, now }) => sum + Math.max(0, indexOf(slot) - indexOf(now)), 0);
-      const isDiskStalled = node.id === this.#stalled?.node;
-      if (isDiskStalled) this.#lastStallFailover = { node: node.id, atMs: clock.monotonicMs() };
+      const isDiskStalled = this.#stalled.some((stalled) => stalled.node === node.id);
+      if (isDiskStalled) this.#stallFailoverMs.set(node.id, clock.monotonicMs());
       logger.warn(
         { node: node.name, slots: its.length, missingEntries, ...(isDiskStalled && { isDiskStalled }) },
         "followers have taken over the slots of a node",

@@ -73,8 +73,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     story: "consistent/slowFollower",
   },
   "keep-replaying-leader": {
-    file: "operator/manager/failover/core/hand-overs.ts",
-    edits: [["if (leaders.size === 0) return state;", "return state;"]],
+    file: "operator/manager/failover/core/faulty-leaders.ts",
+    edits: [["if (leaders.size === 0) return [];", "return [];"]],
     foundBy: /^late/,
     story: "slowSuccessor",
   },

@@ -10,7 +10,7 @@ import { isFullCopy } from "../../core/set-standing.ts";
 import { findSlots, type PlacedSlot } from "../../core/slot-changes.ts";
 import { isLed } from "../../core/status.ts";
 import { commonNodes, groupSlots } from "../../core/together.ts";
-import { LONG_REPLAY_MS, replayMsOf } from "./backlogs.ts";
+import { hasLongBacklog, LONG_REPLAY_MS } from "./backlogs.ts";
 import type { NodeReports } from "./leases.ts";
 
 /** A younger backlog is not reported. It is usually a burst of writes, or one large command. */
@@ -58,7 +58,7 @@ function followersOf({ slot }: Pick<PlacedSlot, "slot">): Replica[] {
 }
 
 function findLongBacklog(replica: Replica, observed: Observations): ObservedBacklog | undefined {
-  if (replayMsOf(replica, observed) <= LONG_REPLAY_MS) return undefined;
+  if (!hasLongBacklog(replica, observed)) return undefined;
   const backlog = observed.backlogOf?.(replica);
   return backlog !== undefined && backlog.ageMs >= REPORTED_AGE_MS ? backlog : undefined;
 }

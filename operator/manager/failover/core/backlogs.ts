@@ -1,9 +1,10 @@
 /**
  * Judges how soon a replica could serve as a leader, from the replay backlog that its node reports. Pure.
  * A backlog only ranks successors and delays optional changes. It never makes a replica ineligible in a failover, or out of sync.
- * See docs/decisions/0088-replay-backlogs.md.
+ * Only this file compares replay times, and successor-rules.ts says when they matter. See docs/decisions/0088-replay-backlogs.md.
  */
 
+import { RELIEF_LIMIT_MS } from "../../../../node/meta/api/leadership-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { DISK_FULL } from "../../../../node/meta/reports/fitness.ts";
 import type { Replica } from "../../../../node/meta/topology/topology.ts";
@@ -12,13 +13,37 @@ import type { PlacedSlot } from "../../core/slot-changes.ts";
 import { replicaOn } from "../../core/together.ts";
 
 /** A replay of at most this length is negligible. Smaller differences between two successors are ignored too. */
-export const PROMPT_REPLAY_MS = 500;
+const PROMPT_REPLAY_MS = 500;
 /** A successor that needs longer than this to replay is reported, and is handed a slot only if the leader has to go. */
 export const LONG_REPLAY_MS = 5000;
 
 /** How long the replica would replay before it could serve. */
-export function replayMsOf(replica: Replica | undefined, observed: Observations): number {
+function replayMsOf(replica: Replica | undefined, observed: Observations): number {
   return (replica && observed.backlogOf?.(replica)?.replayMs) ?? 0;
+}
+
+/** Whether the replica could not serve at once. */
+export function hasBacklog(replica: Replica | undefined, observed: Observations): boolean {
+  return replayMsOf(replica, observed) > PROMPT_REPLAY_MS;
+}
+
+export function hasLongBacklog(replica: Replica | undefined, observed: Observations): boolean {
+  return replayMsOf(replica, observed) > LONG_REPLAY_MS;
+}
+
+/**
+ * Whether the replica cannot finish its replay in the time for which a stopping leader waits.
+ * The estimate for a young backlog does not count, because a short pause of the replay inflates it.
+ */
+export function outlastsStop(replica: Replica, observed: Observations): boolean {
+  return (
+    replayMsOf(replica, observed) > RELIEF_LIMIT_MS && (observed.backlogOf?.(replica)?.ageMs ?? 0) > LONG_REPLAY_MS
+  );
+}
+
+/** Whether the node has a long replay ahead in any of the slots. */
+export function hasLongBacklogOn(node: NodeId, slots: readonly PlacedSlot[], observed: Observations): boolean {
+  return replayMsOn(node, slots, observed) > LONG_REPLAY_MS;
 }
 
 /** How long the node would replay before it could serve all of the slots. Their replays run at the same time. */

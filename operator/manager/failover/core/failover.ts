@@ -24,7 +24,7 @@ import type { Explanation } from "../../../diagnosis/finding.ts";
 import { hasElected } from "../../consensus/core/elected.ts";
 import { awaitsFormerLeader, leapTerm } from "../../consensus/core/lost-majority.ts";
 import { canVote, isMajority } from "../../consensus/core/majorities.ts";
-import { type ClusterState, isRetired, memberIds, unfitnessOf } from "../../core/cluster-state.ts";
+import { type ClusterState, isRetired, memberIds } from "../../core/cluster-state.ts";
 import { isReplicaInSync } from "../../core/plan.ts";
 import {
   changeSlots,
@@ -36,10 +36,10 @@ import {
 } from "../../core/slot-changes.ts";
 import { commonNodes, type Group, groupSlots, replicaOn, wantsTogether } from "../../core/together.ts";
 import { ledAfterLoss } from "../../in-sync/core/set-starts.ts";
-import { listSoonest, PROMPT_REPLAY_MS, replayMsOf } from "./backlogs.ts";
 import { findCompleteFollowers, findCompleteInSet, hearsEnough } from "./complete-followers.ts";
 import { canBeFenced, isFenced, isUnawareOfLeases, type NodeReports, promiseOf, withBar } from "./leases.ts";
 import { type LossView, LossWindow } from "./loss-window.ts";
+import { chooseBest, findRefusal } from "./successor-rules.ts";
 import { isUnresponsive } from "./witnesses.ts";
 
 /** A request to fail over the slots that a node leads. */
@@ -51,8 +51,8 @@ export interface Replacement {
   readonly isRestarted?: boolean;
   /** The node that should take over. If absent, any follower may. */
   readonly to?: NodeId | undefined;
-  /** Filters the followers that may take over. Slots without such a follower keep their leader. */
-  readonly accepts?: (follower: Replica) => boolean;
+  /** Set if the failover begins early, because the node's disk is stalled. Slots without a healthy follower keep their leader. */
+  readonly isStalled?: boolean;
   /** Limits the failover to one slot. If absent, it covers all slots that the node leads. */
   readonly only?: { readonly table: TableId; readonly index: number } | undefined;
 }
@@ -299,16 +299,11 @@ class SuccessorChoice {
   }
 
   #fitting({ table, slot }: PlacedSlot): Replica[] {
-    const { to, accepts, acceptsLoss, isRestarted } = this.#replacement;
+    const { to, acceptsLoss } = this.#replacement;
     const isHeard = ({ id, node }: Replica) =>
       this.#present.has(node) && (this.#view.positionOf(id)?.state ?? REPLICA_COPYING) !== REPLICA_COPYING;
     const heard = slot.replicas.filter(isHeard);
-    // A leader that is running again after a restart serves sooner than a follower with a replay backlog.
-    const isSlower = (replica: Replica) =>
-      isRestarted && slot.consensus === undefined && replayMsOf(replica, this.#view) > PROMPT_REPLAY_MS;
-    const wanted = heard.filter(
-      (replica) => (to ?? replica.node) === replica.node && !isSlower(replica) && (accepts?.(replica) ?? true),
-    );
+    const wanted = heard.filter((replica) => (to ?? replica.node) === replica.node && !this.#isRefused(slot, replica));
     if (acceptsLoss) return wanted;
     if (hasSetMembers(slot)) return wanted.filter((replica) => this.isProven(slot, replica));
     // A table with `replicas: 1` has a follower only during a move. Do not fail over to it automatically.
@@ -329,9 +324,16 @@ class SuccessorChoice {
     );
   }
 
+  /** Whether the leader still runs, and is a better choice than this follower. */
+  #isRefused(slot: SlotAssignment, follower: Replica): boolean {
+    const { isRestarted, isStalled } = this.#replacement;
+    if (!isRestarted && !isStalled) return false;
+    const occasion = isRestarted ? "restartedLeader" : "stalledDisk";
+    return findRefusal(follower, slot, { occasion, state: this.#state, view: this.#view }) !== undefined;
+  }
+
   /**
    * Chooses the slot's new leader. Only followers that have confirmed the revocation of the old leader's lease qualify.
-   * The shortest replay wins, then the longest log, and then the node with the lowest unfitness.
    * Before the successor leads, it fetches any newer entries from the other replicas.
    */
   choose({ slot }: PlacedSlot): Replica | undefined {
@@ -344,24 +346,17 @@ class SuccessorChoice {
     const view = this.#view;
     const hasPromised = (by: NodeId) =>
       Number.isFinite(promiseOf(this.#state, { node: this.#replacement.node, by }, view));
-    const isRelieved = (node: NodeId) => Number(this.#state.nodes.get(node)?.isRelieved === true);
+    const isLeaving = (node: NodeId) => this.#state.nodes.get(node)?.isRelieved === true;
     const indexOf = (node: NodeId) =>
       slots
         .flatMap(({ slot }) => replicaOn(slot, node) ?? [])
         .reduce((sum, { id }) => sum + (view.positionOf(id)?.index ?? 0), 0);
     const countOf = (node: NodeId) => this.#chosenCounts.get(node) ?? 0;
-    // Rank by replay before checking the confirmations, so that a slow node does not win by confirming first.
-    // Waiting for the faster node costs nothing. The slow node replays meanwhile, and qualifies when it has caught up.
     const isDoubtful = (node: NodeId) => slots.some(({ slot }) => this.#mayMissEntries(slot, node, nodes));
-    const [chosen] = listSoonest({ slots, nodes, isDoubtful }, view)
-      .filter(hasPromised)
-      .toSorted(
-        (a, b) =>
-          indexOf(b) - indexOf(a) ||
-          unfitnessOf(a, view) - unfitnessOf(b, view) ||
-          isRelieved(a) - isRelieved(b) ||
-          countOf(a) - countOf(b),
-      );
+    const chosen = chooseBest(
+      { slots, nodes, isDoubtful, isAvailable: hasPromised, logLengthOf: indexOf, isLeaving, loadOf: countOf },
+      view,
+    );
     if (chosen !== undefined) this.#chosenCounts.set(chosen, countOf(chosen) + slots.length);
     return chosen;
   }

@@ -7,7 +7,7 @@ import { leaderNodeOf, type PlacedSlot } from "../../core/slot-changes.ts";
 import { type Group, replicaOn, wantsTogether } from "../../core/together.ts";
 import { mayStepByLoad } from "../../leader-load/core/load-spread.ts";
 import { stageOf } from "../../moves/core/move-marks.ts";
-import { LONG_REPLAY_MS, listSoonest, PROMPT_REPLAY_MS, replayMsOf, replayMsOn } from "./backlogs.ts";
+import { hasBacklog, hasLongBacklogOn, listSoonest } from "./backlogs.ts";
 import type { FailoverView } from "./failover.ts";
 import { canElect, listCandidates, type Takers } from "./hand-overs.ts";
 import { hasStalled, listSteadyNodes } from "./leader-spread.ts";
@@ -74,7 +74,7 @@ export function isStillEligible(state: ClusterState, handOver: PlannedHandOver, 
   if (!nodes.includes(to)) return false;
   if (isBalancing(handOver)) return mayBalance(state, handOver, view);
   if (nodes.some((node) => unfitnessOf(node, view) < unfitnessOf(to, view))) return false;
-  return replayMsOn(to, group, view) <= LONG_REPLAY_MS || listSoonest({ slots: group, nodes }, view).includes(to);
+  return !hasLongBacklogOn(to, group, view) || listSoonest({ slots: group, nodes }, view).includes(to);
 }
 
 function mayBalance(state: ClusterState, handOver: PlannedHandOver, view: ChoiceView): boolean {
@@ -95,6 +95,6 @@ export function isSplit(state: ClusterState, { group, from, isTogether }: Planne
 
 /** Whether the leader serves well enough that its hand-over can wait. */
 export function canWait({ group, from }: PlannedHandOver, view: FailoverView): boolean {
-  const isReplaying = ({ slot }: PlacedSlot) => replayMsOf(slot.replicas[slot.leader], view) > PROMPT_REPLAY_MS;
+  const isReplaying = ({ slot }: PlacedSlot) => hasBacklog(slot.replicas[slot.leader], view);
   return unfitnessOf(from, view) === FIT && !view.diskSpeedOf?.(from)?.isSlow && !group.some(isReplaying);
 }

@@ -7,10 +7,10 @@ import { MAX_REPLICAS } from "../../../../node/meta/topology/assignment-codec.ts
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { type ClusterState, isRetired, placementOf } from "../../core/cluster-state.ts";
 import { leaderNodeOf } from "../../core/slot-changes.ts";
-import { isLed } from "../../core/status.ts";
+import { isInSyncNow, isLed } from "../../core/status.ts";
 import { groupSlots, nodeOf, replicaOn } from "../../core/together.ts";
 import type { FailoverView } from "../../failover/core/failover.ts";
-import { isInSyncNow, Takers } from "../../failover/core/hand-overs.ts";
+import { Takers } from "../../failover/core/hand-overs.ts";
 import { isBeingReplaced } from "../../replacement/core/replacement-marks.ts";
 import type { MoveView } from "./move-layout.ts";
 import { addedTo, findChanging, findMoving, isSourceNeeded, slotsOf, stageOf } from "./move-marks.ts";

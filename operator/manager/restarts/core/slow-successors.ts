@@ -6,7 +6,7 @@ import type { ClusterState, Observations } from "../../core/cluster-state.ts";
 import { isReplicaInSync } from "../../core/plan.ts";
 import { slotsLedBy } from "../../core/slot-changes.ts";
 import { commonNodes, groupSlots } from "../../core/together.ts";
-import { LONG_REPLAY_MS, replayMsOn } from "../../failover/core/backlogs.ts";
+import { hasLongBacklogOn, replayMsOn } from "../../failover/core/backlogs.ts";
 
 /** Returns undefined if the node leads no such slot. A slot without any successor is left to `judgeRestart`. */
 export function findSlowSuccessors(
@@ -19,10 +19,9 @@ export function findSlowSuccessors(
     const successors = commonNodes(group, ({ slot }) =>
       slot.replicas.filter((one) => one.node !== leader && !one.isLearner && isReplicaInSync(one, observed)),
     );
-    const shortestMs = Math.min(...successors.map((node) => replayMsOn(node, group, observed)));
-    if (successors.length === 0 || shortestMs <= LONG_REPLAY_MS) continue;
+    if (successors.length === 0 || !successors.every((node) => hasLongBacklogOn(node, group, observed))) continue;
     slots += group.length;
-    replayMs = Math.max(replayMs, shortestMs);
+    replayMs = Math.max(replayMs, Math.min(...successors.map((node) => replayMsOn(node, group, observed))));
   }
   return slots === 0 ? undefined : { slots, replayMs };
 }

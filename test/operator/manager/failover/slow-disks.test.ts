@@ -4,6 +4,7 @@ import { describe, expect, test } from "vitest";
 import type { ClusterSpec } from "../../../../node/meta/api/manager-api.ts";
 import type { DiskSpeed } from "../../../../node/meta/reports/disk-speed.ts";
 import { STEADY_MS } from "../../../../operator/manager/failover/core/leader-spread.ts";
+import { tableSpec } from "../../../support/managers/cluster-states.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const PROMPT = { isPrompt: true };
@@ -123,4 +124,46 @@ test("a healthy node gets its share of the leaders from nodes whose disks have s
   play.node(0).health = { diskSpeed: PROMPT };
   await play.pass(STEADY_MS + 3000);
   expect(play.leads[0]).toBeGreaterThan(0);
+});
+
+describe("a hung leader that keeps a slot with one replica", () => {
+  const HUNG = { ...STALLED, stalledMs: 30_000 };
+
+  async function startWithHungLeader() {
+    const { play } = await start([PROMPT, PROMPT, PROMPT]);
+    const spec = tableSpec({ slots: 1, replicas: 1, placement: { nodes: ["demo-nodes-0"] } });
+    await play.session.putTable("single", { owner: "o", generation: 1, spec });
+    await play.pass(1000);
+    play.node(0).health = { diskSpeed: HUNG };
+    await play.pass(5000);
+    expect(play.leads[0]).toBe(1);
+    expect(play.leads[1]).toBeGreaterThan(0);
+    return play;
+  }
+
+  test.each([
+    ["hung", HUNG],
+    ["slow", SLOW],
+  ])("does not keep the slots of another node on its %s disk", async (_, diskSpeed) => {
+    const play = await startWithHungLeader();
+    play.node(1).health = { diskSpeed };
+    await play.pass(5000);
+    expect(play.leads).toEqual([1, 0, 16]);
+  });
+});
+
+test("a node that stalls again keeps its slots, although it was the last of two to be replaced for a stall", async () => {
+  const { play } = await start([{ ...STALLED, stalledMs: 30_000 }, PROMPT, PROMPT]);
+  await play.pass(5000);
+  play.node(0).health = { diskSpeed: PROMPT };
+  play.node(1).health = { diskSpeed: { ...STALLED, stalledMs: 30_000 } };
+  await play.pass(5000);
+  expect(play.leads[1]).toBe(0);
+  play.node(1).health = { diskSpeed: PROMPT };
+  await play.pass(STEADY_MS + 3000);
+  const before = play.leads;
+  expect(before[1]).toBeGreaterThan(0);
+  play.node(1).health = { diskSpeed: STALLED };
+  await play.pass(5000);
+  expect(play.leads).toEqual(before);
 });
