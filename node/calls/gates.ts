@@ -4,11 +4,11 @@ import { assert } from "../base/assert.ts";
 import type { RefusalReply } from "../resp/memory-shortage.ts";
 import type { Executors } from "../shard/executor.ts";
 import type { KeyLock } from "../shard/long-runs/key-locks.ts";
+import type { WriteStop } from "../shard/replica/leaderships.ts";
 import type { ReservedKeys } from "./blocking/reserved-keys.ts";
 import { requireCallMemory, UNMEASURED_CALL_BYTES } from "./call-memory.ts";
 import type { RecentWrites } from "./core/recent-writes.ts";
 import type { WriteThrottle } from "./core/write-throttle.ts";
-import { NO_REPLICAS } from "./replies/refusals.ts";
 import type { Backlog } from "./scheduling/backlog.ts";
 import type { Turn } from "./scheduling/turn.ts";
 import { stepsOf } from "./scripts/sliced-call.ts";
@@ -22,17 +22,8 @@ import { waitsForRoom } from "./table-limits.ts";
  */
 const LIGHT_BYTES = 16 * 1024;
 
-/** Why a call must be tried again later. `passGates` explains each reason. */
-export type GateWait =
-  | "held"
-  | "locked"
-  | "reserved"
-  | "fewFollowers"
-  | "unconfirmed"
-  | "turnFull"
-  | "delayed"
-  | "overQuota"
-  | "overShare";
+/** Why a call cannot run now. `passGates` explains each reason. */
+export type GateWait = "held" | "locked" | "reserved" | WriteStop | "turnFull" | "delayed" | "overQuota" | "overShare";
 type Stop = GateWait | RefusalReply;
 
 export interface GatePace {
@@ -111,10 +102,9 @@ export function findLock(
 }
 
 /** A task is let through, because its parts pass the gates by themselves. */
-function findWriteStop(call: SlotCall, executors: Executors): Stop | undefined {
+function findWriteStop(call: SlotCall, executors: Executors): WriteStop | undefined {
   if (call.kind === "task") return undefined;
-  const stop = executors.find(call.table.id, call.slot)?.leadership?.findWriteStop?.(call.slot, mayLeaveSlot(call));
-  return stop === "stalled" ? { error: NO_REPLICAS } : stop;
+  return executors.find(call.table.id, call.slot)?.leadership?.findWriteStop?.(call.slot, mayLeaveSlot(call));
 }
 
 function stopOf(verdict: string | undefined): Stop | false {

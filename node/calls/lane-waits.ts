@@ -15,7 +15,7 @@ interface WaitingLane extends GatePace {
 }
 
 /** The reasons to wait that always end in a retry. OpenCall handles `fewFollowers` itself, because that wait can end in an error. */
-type LaneWait = Exclude<GateWait, "fewFollowers"> | "backlog" | "watchLoad";
+type LaneWait = Exclude<GateWait, "fewFollowers" | "stalled"> | "backlog" | "watchLoad";
 
 export const LANE_WAITS: Readonly<Record<LaneWait, (world: CallWorld, lane: WaitingLane, call: SlotCall) => void>> = {
   held: ({ scripting }, lane, { table }) => scripting.holds.wait(table.id, lane.suspend()),

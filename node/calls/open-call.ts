@@ -407,6 +407,10 @@ export class OpenCall implements AskedCall, SharedRead {
       case "fewFollowers":
         this.#awaitFollowers();
         break;
+      case "stalled":
+        // Unlike the reply of a call that is done, this refusal does not wait for the unconfirmed writes.
+        this.#refuseForReplicas();
+        break;
       case "overflow":
         this.fail(OUTPUT_LIMIT_TEXT);
         break;
@@ -474,7 +478,11 @@ export class OpenCall implements AskedCall, SharedRead {
   #awaitFollowers(): void {
     const { routes } = this.lane.world;
     if (routes.awaitsFollowers(this.call)) routes.scheduleRetry(this.lane.suspend());
-    else this.fail(refusalTextOf(this.call, NO_REPLICAS));
+    else this.#refuseForReplicas();
+  }
+
+  #refuseForReplicas(): void {
+    this.fail(refusalTextOf(this.call, NO_REPLICAS));
   }
 
   /** Retries the call soon, or fails it with `text` if its deadline has passed. */

@@ -53,6 +53,7 @@ export const ERRORS = {
   execAbort: "EXECABORT Transaction discarded because of previous errors.",
   crossSlot: "CROSSSLOT Keys in request don't hash to the same slot",
   nonLocalKey: "ERR Script attempted to access a non local key in a cluster node",
+  noReplicas: "NOREPLICAS Not enough good replicas to write.",
   slotNotServed: "CLUSTERDOWN Hash slot not served",
   clusterDown: "CLUSTERDOWN The cluster is down",
   readOnlyTable: "READONLY You can't write against a read only table.",

@@ -124,6 +124,10 @@ export abstract class ShardState implements RunSlot {
     return Math.min(this.commitIndex, this.confirmedIndex);
   }
 
+  get isStalled(): boolean {
+    return this.leadership?.findWriteStop?.(this.slot, false) === "stalled";
+  }
+
   get isLeading(): boolean {
     return this.#isReady;
   }

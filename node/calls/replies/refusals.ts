@@ -22,7 +22,7 @@ export const RESTORING = "LOADING this table is being restored from a backup, an
 export const FILLING =
   "LOADING this table is a standby that is being filled, and serves reads once every slot has its data";
 
-export const NO_REPLICAS = "NOREPLICAS Not enough good replicas to write.";
+export const NO_REPLICAS = ERRORS.noReplicas;
 
 /** The RESP bytes of an error reply. */
 export function errorReply(text: string): Buffer {

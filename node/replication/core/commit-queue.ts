@@ -91,6 +91,11 @@ export class CommitQueue<Slot = number> {
     return open.ends;
   }
 
+  /** Whether an uncommitted turn has entries of the slot. */
+  has(slot: Slot): boolean {
+    return this.#batches.some(({ ends }) => ends.has(slot));
+  }
+
   /** Registers a waiter for the commit of all entries added so far. */
   wait(settle: SettleHeld): void {
     (this.#batches.at(-1)?.waiters ?? this.#ready).push(settle);

@@ -78,6 +78,7 @@ export class FollowerTrack {
   begin(lastIndex: number, windowBytes: number): void {
     this.mode = "streaming";
     if (lastIndex < this.#copyIndex) this.#copyIndex = 0;
+    if (lastIndex > this.appendedIndex) this.fruitlessCount = 0;
     this.sentIndex = lastIndex;
     this.appendedIndex = lastIndex;
     this.durableIndex = 0;
@@ -102,6 +103,7 @@ export class FollowerTrack {
   copies(index: number): void {
     assert(this.mode === "copying", "only a follower that is being copied jumps to a snapshot's index");
     this.appendedIndex = index;
+    this.fruitlessCount = 0;
     this.#copyIndex = index;
     this.isAwaited = false;
   }

@@ -72,10 +72,13 @@ export class OwedAcknowledgements {
   #updateDebts(group: SyncGroup, { slot, index }: AwaitedEntry, silent: Set<NodeId>): Map<NodeId, Debt> {
     const debts = new Map<NodeId, Debt>();
     let isMoving = true;
-    for (const { id, node } of slot.marked) {
+    // If the marked followers have the entry, the queue waits for `minInSyncReplicas` of the streaming ones.
+    const isCounted = slot.isReplicated(index);
+    for (const { id, node } of isCounted ? slot.wanted.others : slot.marked) {
       const follower = this.#deps.leader.followersOf(slot.log)?.get(id);
       if (follower === undefined || slot.hasAcknowledged(id, index)) continue;
       const { appendedIndex, mode } = follower.track;
+      if (isCounted && mode !== "streaming") continue;
       const carriedBytes = follower.stream?.channel.carriedBytes ?? 0;
       const known = this.#debts.get(group)?.get(node);
       const isSame = known?.follower === follower && known.index === index && known.appendedIndex === appendedIndex;

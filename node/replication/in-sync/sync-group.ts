@@ -67,7 +67,12 @@ export class SyncGroup implements Leadership {
 
   /** The entry that holds up the queue, or undefined if no follower does. */
   get awaited(): AwaitedEntry | undefined {
-    return this.#queue.findMissing((slot, index) => slot.isReplicated(index));
+    return this.#queue.findMissing((slot, index) => slot.isReplicated(index) && !slot.awaitsCount(index));
+  }
+
+  /** Whether the queue has unconfirmed entries of the slot. */
+  awaits(slot: SyncSlot): boolean {
+    return this.#queue.has(slot);
   }
 
   /** Adds a slot, or notes a change of its followers. Call `advance` afterwards. */
@@ -240,7 +245,7 @@ export class SyncGroup implements Leadership {
   readonly #mayConfirm = (slot: SyncSlot, index: number): boolean => {
     if (!slot.isReplicated(index)) return false;
     if (!slot.isShort(index)) return true;
-    if (!slot.wanted.hasSetMembers && !this.#isStalled) return false;
+    if (slot.awaitsCount(index) && !this.#isStalled) return false;
     this.#isShort = true;
     return true;
   };

@@ -40,6 +40,8 @@ export interface SyncLeadersDeps extends Pick<SyncSlotDeps, "leader"> {
 interface Led {
   readonly slot: SyncSlot;
   group: SyncGroup;
+  /** The groups that the slot has left. Their queues may still have its entries. */
+  formerGroups: SyncGroup[];
 }
 
 export class SyncLeaders {
@@ -95,7 +97,10 @@ export class SyncLeaders {
     const current = led ?? this.#begin(wanted, log, group);
     const { slot } = current;
     slot.use(wanted);
-    if (current.group !== group) current.group.remove(slot);
+    if (current.group !== group) {
+      current.group.remove(slot);
+      current.formerGroups.push(current.group);
+    }
     current.group = group;
     group.use(slot);
     if (isMoved) log.leadUnder(group, slot);
@@ -116,6 +121,10 @@ export class SyncLeaders {
         else if (now.isConsistent) this.#elect(led);
       }
     }
+    if (this.durations.size > 0) {
+      const tables = new Set(wanted.map(({ table }) => table));
+      for (const table of this.durations.keys()) if (!tables.has(table)) this.durations.delete(table);
+    }
     this.#advanceAll();
   }
 
@@ -129,7 +138,7 @@ export class SyncLeaders {
 
   #begin(wanted: WantedReplica, log: ReplicaLog, group: SyncGroup): Led {
     const { host, leader, clock } = this.#deps;
-    const led = { slot: new SyncSlot(log, wanted, { leaderships: host.leaderships, leader }), group };
+    const led = { slot: new SyncSlot(log, wanted, { leaderships: host.leaderships, leader }), group, formerGroups: [] };
     this.#led.set(slotKey(log.table, log.slot), led);
     this.#held.delete(log);
     log.holdAfter(log.appendedIndex);
@@ -153,7 +162,12 @@ export class SyncLeaders {
 
   #noteFollower(key: number): void {
     const led = this.#led.get(key);
-    led?.group.noteFollower(led.slot);
+    if (led === undefined) return;
+    if (led.formerGroups.length > 0) {
+      for (const former of led.formerGroups) former.advance();
+      led.formerGroups = led.formerGroups.filter((former) => former.awaits(led.slot));
+    }
+    led.group.noteFollower(led.slot);
   }
 
   #elect(led: Led): void {
@@ -167,7 +181,7 @@ export class SyncLeaders {
   }
 
   /** @param next what the slot becomes. In an asynchronous table, its replies no longer wait for followers. */
-  #end({ slot, group }: Led, next: "lost" | "asynchronous" | "consistent"): void {
+  #end({ slot, group, formerGroups }: Led, next: "lost" | "asynchronous" | "consistent"): void {
     const { log } = slot;
     const isLost = next === "lost" && slot.hasUnconfirmed;
     this.#led.delete(slotKey(log.table, log.slot));
@@ -175,6 +189,7 @@ export class SyncLeaders {
     slot.state = "over";
     group.remove(slot);
     if (isLost) {
+      for (const former of formerGroups) if (former.awaits(slot)) former.failReplies();
       group.failReplies();
       this.#held.set(log, FLUSH_HOLD_MS / RENEW_MS);
     } else log.holdAfter(Number.POSITIVE_INFINITY);

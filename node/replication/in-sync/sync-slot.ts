@@ -141,6 +141,11 @@ export class SyncSlot implements UnconfirmedWrites {
     return (hasSetMembers ? this.marked.length : this.#countStreaming(index)) < minInSyncReplicas;
   }
 
+  /** Whether a slot without set members still waits for `minInSyncReplicas` followers, which may be any of them. */
+  awaitsCount(index: number): boolean {
+    return !this.wanted.hasSetMembers && this.isShort(index);
+  }
+
   confirm(index: number): void {
     if (index <= this.confirmedIndex || this.state === "over") return;
     assert(index <= this.log.appendedIndex, "a leader confirms only entries that its own log has");

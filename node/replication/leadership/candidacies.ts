@@ -86,6 +86,8 @@ interface Candidate extends CandidacyRequest {
   readonly untilMs: number;
   fetch: { readonly other: Other; stalledSinceMs: number; index: number } | undefined;
   state: "asking" | "fetching" | "promising" | "yielded" | "mayLead";
+  /** Set if this replica was empty although another member of the in-sync set had entries. It may have lost its log. */
+  wasEmpty?: boolean;
   isGone: boolean;
   /** The candidate's pending work on its log. It must finish before any other code uses the log. */
   busy: Promise<void>;
@@ -254,13 +256,14 @@ export class Candidacies {
     const nowMs = clock.monotonicMs();
     if (needsAll && nowMs < this.#startedMs + MANAGER_WAIT_MS) return;
     for (const other of candidate.others) this.#ask(candidate, other, nowMs);
+    candidate.wasEmpty ||= log.last.index === 0 && candidate.others.some(hasMembersLog);
     const step = decideCandidacy({
       term,
       needsAll,
       seenTerm: log.term,
       last: log.last,
       minInSync: minInSyncOf(wanted),
-      isSuspect: this.#deps.isSuspect(wanted, log),
+      isSuspect: this.#isSuspect(candidate),
       isSetMember: wanted.isSetMember,
       others: candidate.others.map((other) => ({
         node: other.node,
@@ -372,9 +375,14 @@ export class Candidacies {
   }
 
   /** Whether the entries that only `other` has may include writes that the table has promised to keep. */
-  #mayHaveKeptWrites({ wanted, log }: Candidate, other: Other): boolean {
+  #mayHaveKeptWrites(candidate: Candidate, other: Other): boolean {
+    const { wanted } = candidate;
     if (!wanted.hasSetMembers) return minInSyncOf(wanted) > 0;
-    return other.isSetMember && !isComplete({ ...wanted, isSuspect: this.#deps.isSuspect(wanted, log) });
+    return other.isSetMember && !isComplete({ ...wanted, isSuspect: this.#isSuspect(candidate) });
+  }
+
+  #isSuspect({ wanted, log, wasEmpty }: Candidate): boolean {
+    return wasEmpty === true || this.#deps.isSuspect(wanted, log);
   }
 
   #promiseItself(candidate: Candidate): void {
@@ -489,6 +497,10 @@ function isSameRequest(a: CandidacyRequest, b: CandidacyRequest): boolean {
   return (
     isMember.size === others.length && others.every(({ id, isSetMember = false }) => isMember.get(id) === isSetMember)
   );
+}
+
+function hasMembersLog({ isSetMember, standing }: Other): boolean {
+  return isSetMember && (standing?.last.index ?? 0) > 0;
 }
 
 function minInSyncOf({ acceptsLoss, minInSyncReplicas }: WantedReplica): number {

@@ -161,13 +161,16 @@ export class HandOvers {
 
   /** Fences the slots, and steps down in those whose successor has every entry. Returns those slots. The others are served again. */
   async #fenceAndStepDown(slots: readonly Handed[]): Promise<readonly Handed[]> {
-    const { leader, follower } = this.#deps;
+    const { leader, follower, syncLeaders } = this.#deps;
     const fenced = slots.filter(this.#isLed);
     for (const { log } of fenced) log.setFenced(true);
+    // A read of this turn that has found a key expired still adds an entry, when the turn ends.
+    await nextTurn();
     const whole = await this.#acknowledged(fenced, this.#hasSlowDisk ? SLOW_DISK_MS : FENCE_MS);
     // Wait one turn, so that replies that waited for the same acknowledgements are sent before the step-down.
     await nextTurn();
-    const left = this.#wholeTables(whole.filter(this.#isLed));
+    const isSettled = (one: Handed) => syncLeaders.isConfirmed({ ...one, index: one.log.appendedIndex });
+    const left = this.#wholeTables(whole.filter(this.#isLed).filter(isSettled));
     for (const { log, table, slot, term } of left) {
       leader.unlead(table, slot);
       log.becomeFollower(term);

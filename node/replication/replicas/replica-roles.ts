@@ -186,6 +186,7 @@ export class ReplicaRoles {
     const led: WantedReplica[] = [];
     for (const replica of wanted) {
       const log = host.find(replica.table, replica.slot);
+      if (log?.replica === replica.replica) log.hasSetMembers = replica.hasSetMembers;
       if (replica.isConsistent) continue;
       if (log?.role !== "leader" || replica.leader?.id !== replica.replica || log.term !== replica.term) continue;
       this.#deps.leader.lead(replica, log, syncLeaders.lead(replica, log));

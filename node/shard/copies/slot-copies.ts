@@ -50,7 +50,9 @@ export class EngineSlotCopies implements SlotCopies {
   async open(shard: SlotShard, receiverIndex: number, skipsIndex: boolean): Promise<SnapshotSource> {
     const { engine, room } = this.#deps;
     const space = spaceOf(engine, shard);
-    if (!shard.isConsistent || engine.durableIndex(space) <= receiverIndex) await engine.flusher.flush(space);
+    // A flush waits for the commit, which may in turn be waiting for this very snapshot's receiver.
+    const mayWait = shard.isConsistent || shard.finalIndex < shard.state.index;
+    if (!mayWait || engine.durableIndex(space) <= receiverIndex) await engine.flusher.flush(space);
     const rangeOf = skipsIndex ? generationDataRange : generationRange;
     return await this.#freeze(shard, (snapshot, record) => {
       const iterator = record && room.sources.guard(() => engine.iterateWhole(rangeOf(record.generation), snapshot));

@@ -17,7 +17,7 @@ export class LongRead extends SlotRun {
   #snapshot: ValueSnapshot | undefined;
 
   protected advance(reply: ReplyWriter): StepOutcome {
-    // In a consistent table, pause while a script holds the table. A step that finds an expired field makes the slot log the
+    // Unless the table is asynchronous, pause while a script holds it. A step that finds an expired field makes the slot log the
     // current time (replica/leaderships.ts), and the slot cannot do that while the table is held.
     if (this.host.leadership !== undefined && this.node.heldTables.has(this.host.log.table)) return "more";
     this.host.noteUse();

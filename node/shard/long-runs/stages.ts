@@ -33,7 +33,7 @@ const MAX_LOADS = 3;
 /** The most bytes that a stage's record adds to its slot's size. */
 const RECORD_BYTES = 128;
 /**
- * In a consistent table, a long command that stages a value waits while more than this many entries are uncommitted.
+ * Unless its table is asynchronous, a long command that stages a value waits while more than this many entries are uncommitted.
  * At this limit, all such commands together use at most half of the table's allowance for uncommitted data.
  */
 const MAX_UNCOMMITTED_ENTRIES = 8;
@@ -84,13 +84,15 @@ export class Stages {
   }
 
   /**
-   * In a consistent or synchronous table, resolves when all but the last MAX_UNCOMMITTED_ENTRIES entries are committed and the slot serves.
-   * Returns undefined if there is nothing to wait for. A leader without a majority steps down, which also ends the wait.
+   * In a consistent or synchronous table, resolves when all but the last MAX_UNCOMMITTED_ENTRIES entries are committed.
+   * A consistent slot must also serve again. Returns undefined if there is nothing to wait for.
+   * The wait also ends when a consistent leader steps down, or a synchronous one stalls.
    */
   awaitCommit(slot: RunSlot): Promise<void> | undefined {
     if (slot.finalIndex === Number.POSITIVE_INFINITY) return undefined;
     const index = slot.log.index - MAX_UNCOMMITTED_ENTRIES;
-    const mustWait = () => slot.isLeading && (slot.finalIndex < index || !slot.isServing);
+    const mustWait = () =>
+      slot.isLeading && !slot.isStalled && (slot.finalIndex < index || (slot.isConsistent && !slot.isServing));
     return mustWait() ? this.#pollWhile(mustWait) : undefined;
   }
 

@@ -28,6 +28,7 @@ import { slotOfKeys } from "../../commands/table/key-slots.ts";
 import { lookups } from "../../datatypes/record.ts";
 import { MISS } from "../../engine/transaction.ts";
 import { type SlotLayout, slotOf } from "../../meta/slot.ts";
+import { ERRORS } from "../../resp/error-texts.ts";
 import { ReplyWriter } from "../../resp/reply.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
 import { REPLY_HEAD_BYTES } from "../changes/keyspace-events.ts";
@@ -308,7 +309,7 @@ export class SteppedRun extends SlotRun {
     this.#awaited = this.#stage.place.before;
     yield;
     const put = (piece: Argv) => {
-      const refusal = needsRoom ? deps.refuseForRoom() : undefined;
+      const refusal = slot.isStalled ? ERRORS.noReplicas : needsRoom ? deps.refuseForRoom() : undefined;
       if (refusal !== undefined) throw new OperatingError("CommandRefused", refusal);
       this.#history.hasStaged = true;
       stages.put(slot, piece);

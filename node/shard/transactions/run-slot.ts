@@ -19,6 +19,9 @@ export interface RunSlot {
   readonly interruptionCount: number;
   /** The highest committed or confirmed log index. Infinity in an asynchronous table. */
   readonly finalIndex: number;
+  readonly isConsistent: boolean;
+  /** Whether this synchronous leader has confirmed nothing for so long that it refuses writes. */
+  readonly isStalled: boolean;
   commandCount: number;
   readonly standby: StandbyState | undefined;
   readonly quota: SlotQuota | undefined;

@@ -197,6 +197,18 @@ it("a leader that lost its disk recovers the slot's data from its followers", as
   await cluster.expectAgreement();
 });
 
+it("a set member that has lost its replica fetches another member's log before it leads", async () => {
+  const cluster = await ScriptedReplicas.start({ isPair: true, isPrompt: true, slotCount: 1 });
+  cluster.change(0, { replicas: cluster.assignments[0]?.replicas.map((one) => ({ ...one, isSetMember: true })) ?? [] });
+  cluster.write(0, 20);
+  await cluster.pass(200);
+  const { index } = cluster.replica(0, 1).last;
+  await cluster.crashNode(0, "kill");
+  cluster.loseDisk(0);
+  await cluster.heal();
+  expect([index > 20, cluster.replica(0, 0).last.index]).toEqual([true, index + 1]);
+});
+
 it("new slots get leaders immediately, without waiting for peer links", async () => {
   const cluster = new ScriptedReplicas({ seed: 12 });
   for (let node = 0; node < NODE_COUNT; node++) await cluster.startNode(node);

@@ -14,6 +14,7 @@ import type { TableQuota } from "../../../node/meta/tables/table-quota.ts";
 import type { SlotAssignment, Topology, TopologyTable } from "../../../node/meta/topology/topology.ts";
 import type { LimitedTable } from "../../../node/quota/limited-table.ts";
 import { Quotas } from "../../../node/quota/quotas.ts";
+import type { ManagerPort } from "../../../node/replication/manager-port.ts";
 import type { SlotShard } from "../../../node/shard/slot-shard.ts";
 import type { RespClient } from "../clients/resp-client.ts";
 import { TestDisk } from "../storage/test-data-plane.ts";
@@ -58,6 +59,8 @@ export class LinkedNodes {
   /** The errors that the nodes have logged, and the fatal errors that would have ended a real process. */
   readonly complaints: Complaint[] = [];
   readonly quotas: Quotas[] = [];
+  /** The stub through which each node calls the managers. */
+  readonly managers: ManagerPort[] = [];
   /** The feature level of new log entries, and of the next topology that `publish` creates. */
   featureLevel = MAX_FEATURE_LEVEL;
   /** The cluster's admin password. A change takes effect at the next `publish`. */
@@ -227,6 +230,7 @@ export class LinkedNodes {
     const { calls, plane, fatal } = node;
     const world = { calls, fatal, shards: plane.executors, engine: plane.engine, random: new Prng(index + 1) };
     const quotas = new Quotas({ sketchBytes: SKETCH_BYTES }, { ...world, clock: this.#quotaClock });
+    this.managers.push(manager);
     this.#nodes.push(node);
     this.#running.add(node);
     this.quotas.push(quotas);

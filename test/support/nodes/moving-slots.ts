@@ -1,6 +1,7 @@
 /**
  * A `Harness` with three nodes and four slots, in which a test moves leadership one step at a time. All replicas of a slot share
  * the same data, as if each had the whole log. The test sets how far the followers have acknowledged.
+ * With `minInSyncReplicas`, replies wait for that. sync-nodes.ts has the real confirmation, with its timeouts and refusals.
  */
 
 import { Argv } from "../../../node/base/argv.ts";
@@ -11,6 +12,8 @@ import { tableId } from "../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../node/meta/lease-rules.ts";
 import type { FollowerProgressSource } from "../../../node/replication/streams/follower-waits.ts";
 import { waitForFollowers } from "../../../node/replication/streams/follower-waits.ts";
+import type { Executors } from "../../../node/shard/executor.ts";
+import type { Leadership, SettleHeld } from "../../../node/shard/replica/leaderships.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
 import { testMemory } from "../limits/test-memory.ts";
 import type { HarnessLinkOptions } from "./harness-links.ts";
@@ -21,6 +24,48 @@ import { Harness } from "./server-harness.ts";
 const TABLE = tableId(1);
 /** One key in each of the slots 0 to 3. Initially, the nodes 0, 1, 2 and 0 lead these slots. */
 export const SLOT_KEYS = ["b", "c", "d", "a"] as const;
+
+/** Confirms a slot's entries once they are acknowledged, and no sooner than one event-loop iteration after their turn. */
+class ScriptedLeadership implements Leadership {
+  readonly table = TABLE;
+  readonly isOpen = true;
+  readonly #lastIndex: () => number;
+  readonly #acknowledged: () => number;
+  readonly #held: { readonly index: number; readonly settle: SettleHeld }[] = [];
+  #syncedIndex = 0;
+
+  constructor(lastIndex: () => number, acknowledged: () => number) {
+    this.#lastIndex = lastIndex;
+    this.#acknowledged = acknowledged;
+  }
+
+  mayServe(): boolean {
+    return false;
+  }
+
+  noteEntry(): void {}
+
+  isSettled(): boolean {
+    return this.#held.length === 0 && this.#isConfirmed(this.#lastIndex());
+  }
+
+  hold(settle: SettleHeld): void {
+    const index = this.#lastIndex();
+    this.#held.push({ index, settle });
+    void nextTurn().then(() => {
+      this.#syncedIndex = index;
+      this.advance();
+    });
+  }
+
+  advance(): void {
+    while (this.#held[0] !== undefined && this.#isConfirmed(this.#held[0].index)) this.#held.shift()?.settle("kept");
+  }
+
+  #isConfirmed(index: number): boolean {
+    return index <= Math.min(this.#syncedIndex, this.#acknowledged());
+  }
+}
 
 export class MovingSlots {
   /** A virtual clock, so no timer fires unless the test advances it. */
@@ -33,6 +78,7 @@ export class MovingSlots {
   readonly #executing = new Set<number>();
   readonly #idleReplicas: { becomeReady(): void }[] = [];
   readonly #listeners = new Set<() => void>();
+  #leaderships: readonly ScriptedLeadership[] = [];
   #acknowledged = Number.POSITIVE_INFINITY;
   #leases: LeaseRules = { granters: [], sinceEpoch: 1, bars: {}, detectionMs: 2000 };
   #afterExecution: (() => void) | undefined;
@@ -53,6 +99,7 @@ export class MovingSlots {
 
   async start(minInSyncReplicas = 0): Promise<this> {
     const { nodes, topology } = await this.harness.start();
+    if (minInSyncReplicas > 0) this.#confirmWrites();
     for (const [node, { executors }] of nodes.entries()) {
       const replicas = SLOT_KEYS.map((_, slot) => this.#replica(node, slot));
       this.#idleReplicas.push(executors.add(tableId(2), 0));
@@ -103,6 +150,7 @@ export class MovingSlots {
   /** Sets the log index up to which each slot's only follower has acknowledged. -1 simulates a follower that is down. */
   acknowledge(index: number): void {
     this.#acknowledged = index;
+    for (const leadership of this.#leaderships) leadership.advance();
     for (const listener of [...this.#listeners]) listener();
   }
 
@@ -175,12 +223,27 @@ export class MovingSlots {
     }
   }
 
+  #confirmWrites(): void {
+    const acknowledged = () => this.#acknowledged;
+    this.#leaderships = SLOT_KEYS.map((_, slot) => new ScriptedLeadership(() => this.indexOf(slot), acknowledged));
+    const leaderships: Executors["leaderships"] = {
+      replicaCount: 0,
+      hasSyncSlots: true,
+      // The count never grows, so reads of single keys do not wait.
+      exposureCount: 0,
+      unsettled: new Set(this.#leaderships),
+      isSynchronous: () => true,
+    };
+    for (const { executors } of this.harness.nodes) Object.assign(executors, { leaderships });
+  }
+
   #replica(node: number, slot: number) {
     const isServing = () =>
       this.#servedBy[slot] === node && !this.#fenced.has(slot) && this.node(node).executors.lease.isHeld;
     return new Proxy(this.#data.add(TABLE, slot), {
       get: (shared, name) => {
         if (name === "isServing") return isServing();
+        if (name === "leadership") return this.#leaderships[slot];
         if (name === "execute" && !isServing()) return () => "refused";
         if (String(name).startsWith("execute")) this.#executing.add(node);
         const value: unknown = Reflect.get(shared, name);

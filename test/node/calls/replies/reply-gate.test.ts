@@ -2,8 +2,10 @@
 
 import { afterEach, beforeEach, expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
+import { present } from "../../../../node/base/assert.ts";
 import { commandNamed } from "../../../../node/commands/registry.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
+import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import { RespClient } from "../../../support/clients/resp-client.ts";
 import { testMemory } from "../../../support/limits/test-memory.ts";
@@ -152,11 +154,11 @@ it("the leader commits its current time before it reports a key as expired, even
 it("after a read of an expired key, the leader logs its current time before a long script locks the table", async () => {
   const expiresMs = await expire(await connect(leader));
   const { executors } = leader.plane;
-  for (const shard of shardsOf(leader))
-    shard.execute({ command: commandNamed("get"), argv: Argv.of("GET", "k") }, new ReplyWriter(testMemory));
+  const shard = present(executors.find(tableId(1), slotOf(Buffer.from("k"), 0, 1, hashLayout(4))), "the key's slot");
+  shard.execute({ command: commandNamed("get"), argv: Argv.of("GET", "k") }, new ReplyWriter(testMemory));
   const hold = executors.scriptRuns.hold({ table: tableId(1), slot: 0 }, ONE_SLOT);
   executors.endTurn();
-  expect(shardsOf(leader).every(({ state }) => state.nowMs >= expiresMs)).toBe(true);
+  expect(shard.state.nowMs).toBeGreaterThanOrEqual(expiresMs);
   hold.release();
 });
 

@@ -200,3 +200,40 @@ describe("with minInSync 1 after a power cut", () => {
     expect(decide(others, { minInSync: 1, ...view })).toEqual(expected);
   });
 });
+
+describe("a candidate in a slot with set members", () => {
+  const [LEAD, WAIT, FETCH] = [{ kind: "lead" }, { kind: "wait" }, { kind: "fetch", node: A }];
+  const member = (said?: Standing, node = A) => other(said, { node, isSetMember: true, isAwaited: false });
+  const suspect = (term: number, index: number) => standing(term, index, { kind: "suspect" });
+
+  it.each<[string, OtherReplica[], object]>([
+    ["leads without any answer", [member(), member(undefined, B)], LEAD],
+    ["extends its log from any replica", [other(standing(3, 11))], FETCH],
+    ["does not fetch a later term's log, which could cut its own", [member(standing(4, 11))], LEAD],
+    ["gives up if its term is used", [member(standing(5, 11))], { kind: "yield" }],
+  ])("that is a member %s", (_, others, expected) => {
+    expect(decide(others, { isSetMember: true, last: at(3, 10), minInSync: 1 })).toEqual(expected);
+  });
+
+  describe.each([
+    ["a suspect member", { isSetMember: true, isSuspect: true }],
+    ["out of the set", {}],
+  ])("that is %s", (_, view) => {
+    it.each<[string, OtherReplica[], object]>([
+      ["waits for a silent member", [member()], WAIT],
+      ["does not count a replica that is out", [other(standing(3, 10)), member(undefined, B)], WAIT],
+      ["leads once it has heard one member that is not suspect", [member(standing(3, 10)), member(undefined, B)], LEAD],
+      ["waits after it has heard only a suspect member", [member(suspect(3, 10)), member(undefined, B)], WAIT],
+      ["waits after it has heard only an empty member", [member(standing(0, 0)), member(undefined, B)], WAIT],
+      ["waits for a member that is copying", [member(standing(3, 10, { kind: "copying" }))], WAIT],
+      ["fetches the best log once it has heard all members", [member(suspect(4, 8)), member(suspect(3, 12), B)], FETCH],
+      [
+        "does not fetch a later term's log from a replica that is out",
+        [other(standing(4, 8)), member(standing(3, 10), B)],
+        LEAD,
+      ],
+    ])("%s", (_what, others, expected) => {
+      expect(decide(others, { ...view, last: at(3, 10) })).toEqual(expected);
+    });
+  });
+});

@@ -91,3 +91,24 @@ it("a link's larger window replaces the stream's, but nothing follows a message 
   track.acknowledged(2, 0, 2);
   expect(track.roomBytes).toBe(4 * mib);
 });
+
+it.each<[string, (track: FollowerTrack) => void]>([
+  ["opens a stream with more entries", (track) => track.begin(11, 100)],
+  [
+    "gets a snapshot",
+    (track) => {
+      track.become("copying");
+      track.copies(20);
+    },
+  ],
+])("streams that end without an acknowledgement are counted until the follower %s", (_, recover) => {
+  const track = new FollowerTrack();
+  for (let count = 0; count < 3; count++) {
+    track.begin(10, 100);
+    track.sent(1, 10);
+    track.become("disconnected");
+  }
+  expect(track.fruitlessCount).toBe(3);
+  recover(track);
+  expect(track.fruitlessCount).toBe(0);
+});

@@ -71,9 +71,26 @@ test("after a failover that accepts data loss, a voter saves its truncated entri
 test("entries that an ordinary election discards are not saved as lost writes", async () => {
   const node = await restartedVoter();
   node.replica(0).becomeFollower(3);
-  expect(await node.replica(0).cutBehind({ index: 1 })).toEqual({ kind: "cut", lostCount: 2, path: undefined });
+  expect(await node.replica(0).cutBehind({ index: 1 })).toEqual({ kind: "cut", lostCount: 0, path: undefined });
+  expect(node.replica(0).last.index).toBe(1);
   expect(node.plane.lostEntryCount).toBe(0);
 });
+
+test.each([
+  [true, 1, 0],
+  [true, TERM_LEAP, 2],
+  [false, 1, 2],
+])(
+  "a former leader's tail is lost writes only without set members, or after a leap (members: %s, the term rises by %i)",
+  async (hasSetMembers, rise, lostCount) => {
+    const node = await start(undefined, replicaId(1));
+    await lead(node, 1, ["SET shared 1", "SET a 1", "SET b 2"]);
+    node.replica(0).hasSetMembers = hasSetMembers;
+    node.replica(0).becomeFollower(1 + rise);
+    expect(await node.replica(0).cutBehind({ index: 1 })).toMatchObject({ kind: "cut", lostCount });
+    expect(readSaved(node, "commands")).toHaveLength(lostCount);
+  },
+);
 
 test("installing a snapshot saves as lost writes only the entries that the snapshot's source lacks", async () => {
   const node = await restartedVoter();

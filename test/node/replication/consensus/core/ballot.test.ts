@@ -11,7 +11,7 @@ const log = (term: number, index: number, firstIndex = 1) => ({
   last: { term, index, crc: 0 },
 });
 const votes = (byNode: Record<string, VoterLog[]>) => new Map(Object.entries(byNode)) as Map<NodeId, VoterLog[]>;
-const ON = { majority: 2, mark: "on", leader: "c", term: 1001, minInSync: 0 } as Electorate;
+const ON = { majority: 2, mark: "on", leader: "c", term: 1001, minInSync: 0, setMembers: [] } as unknown as Electorate;
 const JOINING: Electorate = { ...ON, mark: "joining" };
 
 it("an election is won with a majority of the votes", () => {
@@ -32,6 +32,18 @@ it("while a table becomes consistent, at most minInSyncReplicas votes may be mis
   const of = (nodes: string) => votes(Object.fromEntries([...nodes].map((node) => [node, [log(1, 1)]])));
   expect(["cab", "cabd"].map((nodes) => isWon(electorate, of(nodes)))).toEqual([false, true]);
   expect(["cabd", "cabde"].map((nodes) => isWon(electorate, of(nodes), true))).toEqual([false, true]);
+});
+
+it("while a synchronous table becomes consistent, all set members must vote if its leader is gone or suspect", () => {
+  const voters = [..."abcde"].map((node) => ({ node: node as NodeId, replicas: [] }));
+  const electorate = { ...JOINING, voters, majority: 3, setMembers: [..."cde"] as NodeId[] };
+  const of = (nodes: string) => votes(Object.fromEntries([...nodes].map((node) => [node, [log(1, 1)]])));
+  const wins = (one: Electorate, isSuspect: boolean, ...all: string[]) =>
+    all.map((nodes) => isWon(one, of(nodes), isSuspect));
+  expect(wins(electorate, false, "cab", "abc", "abd")).toEqual([true, true, false]);
+  expect(wins(electorate, true, "cab", "cabd", "cde", "abc")).toEqual([false, false, true, true]);
+  const leaderless = { ...electorate, leader: undefined, setMembers: [..."de"] as NodeId[] };
+  expect(wins(leaderless, false, "abd", "ade")).toEqual([false, true]);
 });
 
 it("findBestLogs prefers the higher term, then the longer log, then the candidate's own log", () => {
