@@ -38,6 +38,8 @@ const tableFieldsSchema = z.object({
   hashSeed: z.string().regex(/^[0-9a-f]{16}$/),
   replicas: replicaCountSchema,
   consistency: consistencySchema,
+  /** Present if the table is synchronous. */
+  replication: z.literal("Synchronous").optional(),
   leaders: z.enum(["Spread", "Together"]),
   distribution: z.enum(["Hash", "Range"]).default("Hash"),
   orderedKeys: z.boolean().default(false),

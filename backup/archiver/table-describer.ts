@@ -27,6 +27,7 @@ function describeTable(clusterId: ClusterId, table: TopologyTable): ArchivedTabl
     hashSeed,
     replicas,
     consistency,
+    ...(table.synchrony === "on" && consistency !== "Consistent" && { replication: "Synchronous" }),
     leaders,
     distribution: firstKeys === undefined ? "Hash" : "Range",
     orderedKeys: table.orderedKeys === true,

@@ -25,6 +25,8 @@ tables:
       # One node leads all slots, so transactions and scripts can use any keys, as in one Redis.
       leaders: Together
       redisVersion: "7.4"
+      # A write is on disk and on the followers before its reply. A cache can skip that wait:
+      # replication: Asynchronous
 
 # The pod of `helm test`. It takes imagePullSecrets, imagePullPolicy, nodeSelector and tolerations from
 # cluster.spec.nodes.podTemplate.

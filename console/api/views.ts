@@ -150,7 +150,7 @@ export interface TableRow {
   readonly level: HealthLevel;
   /** A word or two: `ready`, `degraded`, `unavailable`, `full`, `throttled`, `restoring`, `waiting`, `filling`, `lagging`, `stalled`, `unknown`. */
   readonly state: string;
-  /** The replication mode: `asynchronous` or `consistent`. It has the prefix `becoming` while the mode changes. */
+  /** The mode: `synchronous`, `asynchronous` or `consistent`. It has the prefix `becoming` while the mode changes. */
   readonly mode: string;
   /** If false, anybody who can reach a node can log in to this table. */
   readonly hasPassword: boolean;
@@ -491,6 +491,7 @@ export interface Outcome {
 export type ManifestChange =
   | { readonly kind: "nodes"; readonly count: number }
   | { readonly kind: "replicas"; readonly table: string; readonly replicas: number }
+  | { readonly kind: "mode"; readonly table: string; readonly mode: string }
   | {
       readonly kind: "quota";
       readonly table: string;

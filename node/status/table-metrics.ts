@@ -119,7 +119,7 @@ function observeCommands(metrics: Metrics, series: TableSeries): void {
   metrics.observeDurations(
     {
       name: "pika_table_commit_duration_seconds",
-      help: "time that each batch of a consistent table's writes waited for a majority; sum over nodes",
+      help: "time that each batch of a synchronous or consistent table's writes waited for its disks and followers; sum over nodes",
       labels: ["table"],
     },
     () => rows().flatMap(({ name, commits }) => (commits === undefined ? [] : [[[name], commits]])),

@@ -459,7 +459,7 @@ const ROWS = {
     condition: "Ready",
     isNote: true,
     manual: "operations/troubleshoot.md#a-change-does-not-finish",
-    meaning: "The table is changing to the `consistency` of its spec.",
+    meaning: "The table is changing to the mode that `replication` and `consistency` of its spec ask for.",
   },
 
   // The following reasons do not come from a manager. `pika status` derives them from a local cluster's files or from Kubernetes,

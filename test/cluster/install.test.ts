@@ -136,7 +136,7 @@ describe.runIf(hasAny)("installation on a full Kubernetes cluster", () => {
       CLUSTER: "demo",
       SLOTS: "16/16",
       REPLICAS: "2",
-      CONSISTENCY: "Asynchronous",
+      MODE: "Synchronous",
       AGE: age,
       KEYS: count,
       SIZE: size,

@@ -21,6 +21,7 @@ export const ACTION_LABELS: Readonly<Record<Action["kind"], string>> = {
 export const CHANGE_LABELS: Readonly<Record<ManifestChange["kind"], string>> = {
   nodes: "Scale",
   replicas: "Change replicas",
+  mode: "Change mode",
   quota: "Set quota",
 };
 

@@ -16,6 +16,7 @@ interface FieldRow {
 const FIELDS: Readonly<Record<ManifestChange["kind"], readonly FieldRow[]>> = {
   nodes: [{ name: "count", label: "Nodes", isNumber: true }],
   replicas: [{ name: "replicas", label: "Replicas of each slot", isNumber: true }],
+  mode: [{ name: "mode", label: "Synchronous, Asynchronous or Consistent" }],
   quota: [
     { name: "maxBytes", label: "Maximum size", hint: "such as 20Gi or 1.5Gi" },
     { name: "maxOpsPerSecond", label: "Commands per second", hint: "no limit", isNumber: true },

@@ -90,7 +90,7 @@ function Row({ row }: { row: TableRow }) {
             {row.name}
           </a>
           {!row.hasPassword && <NoPassword />}
-          {row.mode !== "asynchronous" && <span class="chip">{row.mode}</span>}
+          {row.mode !== "synchronous" && <span class="chip">{row.mode}</span>}
           {row.writes !== null && <span class="chip">{row.writes}</span>}
           {row.priority !== "Normal" && <span class="chip">{row.priority.toLowerCase()} priority</span>}
           {row.movingSlots > 0 && <span class="chip">{formatWhole(row.movingSlots)} moving</span>}

@@ -78,7 +78,12 @@ function Replication({ table, map }: { table: TableRow; map: SlotMap | null }) {
   const all = { first: 0, end: map?.state.length ?? 0 };
   const states = map && countStates(map, all);
   const lag = map && summarizeFigures(map.lagEntries, all);
-  const tools = <ManifestButton change={{ kind: "replicas", table: table.name, replicas: table.replicas }} isSmall />;
+  const tools = (
+    <>
+      <ManifestButton change={{ kind: "mode", table: table.name, mode: table.mode.replace("becoming ", "") }} isSmall />
+      <ManifestButton change={{ kind: "replicas", table: table.name, replicas: table.replicas }} isSmall />
+    </>
+  );
   return (
     <Card title="Replication" tools={tools}>
       <div class="card-body">

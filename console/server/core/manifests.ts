@@ -13,7 +13,7 @@ import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { API_VERSION, bytesOfQuantity } from "../../../operator/api/v1alpha1/fields.ts";
 import { clusterSpec } from "../../../operator/api/v1alpha1/pika-cluster.ts";
 import { type PikaTable, tableSpec } from "../../../operator/api/v1alpha1/pika-table.ts";
-import { TWO_REPLICAS_FAULT } from "../../../operator/api/v1alpha1/table/consistency.ts";
+import { TABLE_MODES, TWO_REPLICAS_FAULT } from "../../../operator/api/v1alpha1/table/consistency.ts";
 import { CONFIRM_EVICTION, findQuotaHold } from "../../../operator/api/v1alpha1/table/eviction-guard.ts";
 import type { Manifest, ManifestChange } from "../../api/views.ts";
 import type { Target } from "./snapshot.ts";
@@ -46,6 +46,7 @@ export function writeTableChange(
 ): Manifest {
   const { quota } = table.spec;
   const present = { clusterRef: { name: target.name } };
+  if (change.kind === "mode") return writeMode(change.mode, { table, resource }, target);
   if (change.kind === "replicas") {
     const spec = { replicas: change.replicas };
     check(tableSpec, { ...present, ...spec });
@@ -61,6 +62,30 @@ export function writeTableChange(
   const spec = { quota: given };
   const warning = warnOfEviction(checked, table);
   return { ...writePart({ kind: "PikaTable", resource, spec }, target), ...(warning !== undefined && { warning }) };
+}
+
+/** Returns the YAML for the mode named `text`, in any case. The advice names the fields that contradict that mode. */
+function writeMode(
+  text: string,
+  { table, resource }: { readonly table: TableReply; readonly resource: ResourceName },
+  target: Target,
+): Manifest {
+  const mode = TABLE_MODES.find((one) => one.toLowerCase() === text.toLowerCase());
+  if (mode === undefined) throw new OperatingError("BadRequest", `the mode must be one of ${TABLE_MODES.join(", ")}`);
+  const { consistency, replication, minInSyncReplicas, replicas } = table.spec;
+  const spec =
+    mode === "Consistent" ? { consistency: mode, ...(replicas === 2 && { replicas: 3 }) } : { replication: mode };
+  const removed = [
+    ...(mode === "Consistent" && replication === "Asynchronous" ? ["`replication`"] : []),
+    ...(mode !== "Consistent" && consistency === "Consistent" ? ["`consistency`"] : []),
+    ...(mode === "Asynchronous" && minInSyncReplicas ? ["`minInSyncReplicas`"] : []),
+  ];
+  const { advice, yaml } = writePart({ kind: "PikaTable", resource, spec }, target);
+  return {
+    advice: removed.length === 0 ? advice : `${advice} Remove ${removed.join(" and ")} in the same edit.`,
+    yaml,
+    ...(mode === "Asynchronous" && { warning: "An asynchronous table can lose acknowledged writes in a failure." }),
+  };
 }
 
 /**

@@ -34,6 +34,7 @@ export const splitRequestSchema: z.ZodType<SplitRequest> = z.strictObject({
 export const manifestChangeSchema: z.ZodType<ManifestChange> = z.discriminatedUnion("kind", [
   z.strictObject({ kind: z.literal("nodes"), count: z.number() }),
   z.strictObject({ kind: z.literal("replicas"), table: tableNameSchema, replicas: z.number() }),
+  z.strictObject({ kind: z.literal("mode"), table: tableNameSchema, mode: z.string().max(40) }),
   z.strictObject({
     kind: z.literal("quota"),
     table: tableNameSchema,

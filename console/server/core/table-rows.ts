@@ -5,6 +5,7 @@ import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { StandbyStatus } from "../../../node/meta/api/standby-api.ts";
 import { findVerifiedPercent } from "../../../node/meta/reports/quota-report.ts";
 import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
+import { describeMode } from "../../../operator/api/v1alpha1/table/consistency.ts";
 import { LAGGING } from "../../../operator/diagnosis/rules/standbys.ts";
 import type { QuotaView, Severity, StandbyView, TableRow } from "../../api/views.ts";
 
@@ -52,11 +53,10 @@ export function indexRates(live: LiveReply | undefined): (table: string) => Rate
 export function describeTableRow(table: TableReply, rates: Rates | undefined): TableRow {
   const maxBytes = table.spec.quota?.maxBytes;
   const quotaShare = maxBytes === undefined ? null : table.bytes / Math.max(1, maxBytes);
-  const mode = table.spec.consistency.toLowerCase();
   return {
     name: table.name,
     ...judge(table),
-    mode: table.presentConsistency === undefined ? mode : `becoming ${mode}`,
+    mode: describeMode(table),
     hasPassword: table.spec.passwordHashes.length > 0,
     slots: table.slots.total,
     replicas: table.replicas,

@@ -147,12 +147,7 @@ const PIKA_TABLE: Resource = {
       description: "Slots with a leader and all slots.",
     },
     { name: "Replicas", type: "integer", jsonPath: ".status.replicas", description: "Replicas of each slot." },
-    {
-      name: "Consistency",
-      type: "string",
-      jsonPath: ".spec.consistency",
-      description: "When writes are acknowledged.",
-    },
+    { name: "Mode", type: "string", jsonPath: ".status.mode", description: "When writes are acknowledged." },
     { name: "Keys", type: "integer", jsonPath: ".status.keys", description: "Keys, rounded." },
     { name: "Size", type: "string", jsonPath: ".status.size", description: "Keys and values, rounded." },
     AGE,

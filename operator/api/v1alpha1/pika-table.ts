@@ -176,7 +176,8 @@ export const tableSpec = z
       ),
     consistency: z
       .enum(["Asynchronous", "Consistent"], {
-        error: "must be Consistent, or be left out. To choose between Synchronous and Asynchronous, set replication",
+        error: ({ input }) =>
+          input === "Synchronous" ? "cannot be Synchronous: leave it out, or set replication instead" : undefined,
       })
       .optional()
       .describe(

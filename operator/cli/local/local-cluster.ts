@@ -3,7 +3,7 @@
  * 1. Start the missing processes.
  * 2. Send the desired state to the manager.
  * 3. Wait until every slot has a leader and every follower is in sync.
- * 4. Wait until changes of `consistency` and `readOnly` have taken effect.
+ * 4. Wait until changes of a table's mode and of `readOnly` have taken effect.
  *
  * Each step is idempotent, so a newer plan simply starts over.
  * After `apply`, `settle` waits for replica moves and removes surplus nodes.
@@ -14,7 +14,9 @@ import { codeOf, messageOf } from "../../../node/base/errors.ts";
 import type { ClusterReply, PutClusterRequest, StatusReply } from "../../../node/meta/api/manager-api.ts";
 import type { MoveSummary, MovesReply } from "../../../node/meta/api/moves-api.ts";
 import { describeReadOnly } from "../../../node/meta/tables/read-only.ts";
+import { nextModeOf } from "../../api/v1alpha1/table/consistency.ts";
 import { hasHeardNodes } from "../../api/v1alpha1/table/eviction-guard.ts";
+import { hasUnstoredOptOut, holdForOptOuts } from "../../api/v1alpha1/table/opt-outs.ts";
 import { hasWriteFault, listNotes } from "../../diagnosis/notes.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import { describeMoves, isAtRest, MOVES_POLL_MS, MoveStall } from "../steps/move-wait.ts";
@@ -117,7 +119,11 @@ export class LocalCluster {
       ...plan.placement,
       ...(plan.backup && { backup: { ...(plan.backup.tables && { tables: plan.backup.tables }), expectsHeld: true } }),
     };
-    await deadlines.untilAccepted(() => this.#deps.manager.putCluster({ owner, generation, spec }));
+    const putCluster = (limit?: LocalPlan["heldLevel"]) =>
+      deadlines.untilAccepted(() => this.#deps.manager.putCluster({ owner, generation, spec: { ...spec, ...limit } }));
+    // An apply can fail before it has sent the tables, and the cluster then keeps running.
+    const limit = await deadlines.untilAccepted(() => this.#findLevelLimit(plan));
+    await putCluster(limit);
     await deadlines.untilAccepted(() => reconcileDrains(plan, this.#deps));
     await this.#changeZones(deadlines, plan);
     // If a table can evict keys, wait until the nodes have reported to the manager before sending the table specs.
@@ -125,6 +131,7 @@ export class LocalCluster {
     // A spec sent that early would override the newer state that the nodes have.
     if (plan.tables.some(hasEvictionPolicy)) await this.#untilStatus(deadlines, plan, hasHeardNodes);
     const first = await this.#tables.put(deadlines, { tables: plan.tables, owner, generation });
+    if (limit) await putCluster();
     const { unpromoted } = first;
     const tableCount = plan.tables.length;
     let status = await this.#untilReady(deadlines, plan, tableCount);
@@ -148,6 +155,14 @@ export class LocalCluster {
       owner: ownerOf(plan),
       generation: (this.#baseGeneration ?? 0) + planGeneration,
     });
+  }
+
+  /** Returns the limit that the feature level needs until the manager has the plan's `replication: Asynchronous`, if it lacks one. */
+  async #findLevelLimit({ tables, heldLevel }: LocalPlan): Promise<LocalPlan["heldLevel"] | undefined> {
+    const { manager } = this.#deps;
+    const optOuts = new Set(tables.filter(({ replication }) => replication === "Asynchronous").map(({ name }) => name));
+    if (optOuts.size === 0 || !hasUnstoredOptOut(optOuts, await manager.tables())) return undefined;
+    return holdForOptOuts(heldLevel, await manager.status());
   }
 
   /** Starts the plan's processes that are not running yet. */
@@ -294,7 +309,7 @@ export class LocalCluster {
     }
   }
 
-  /** Waits until the plan's tables have the `consistency` and `readOnly` that they ask for. @returns whether it had to wait. */
+  /** Waits until the plan's tables have the mode and `readOnly` that they ask for. @returns whether it had to wait. */
   async #awaitModeChanges(deadlines: ApplyDeadlines, plan: LocalPlan): Promise<boolean> {
     const { manager } = this.#deps;
     const names = new Set(plan.tables.map(({ name }) => name));
@@ -340,13 +355,15 @@ export class LocalCluster {
 }
 
 /**
- * Returns a progress message if a change of the table's `consistency` or `readOnly` has not taken effect yet, and otherwise
+ * Returns a progress message if a change of the table's mode or `readOnly` has not taken effect yet, and otherwise
  * undefined. The apply waits for such changes.
  * It must not wait for `readOnly` on a table that is still to be restored,
  * because the restore starts only after the apply has finished.
  */
-function describeModeChange({ name, spec, presentConsistency, readOnly, restore }: KnownTable): string | undefined {
-  if (presentConsistency !== undefined) return `table ${name} is changing to ${spec.consistency}`;
+function describeModeChange(table: KnownTable): string | undefined {
+  const { name, readOnly, restore } = table;
+  const next = nextModeOf(table);
+  if (next !== undefined) return `table ${name} is changing to ${next}`;
   if (readOnly === undefined || readOnly.state === "Enforced" || restore?.state === "restoring") return undefined;
   return `table ${name} is ${describeReadOnly(readOnly)}`;
 }

@@ -23,6 +23,8 @@ export type KnownTable = SizedTable &
     | "owner"
     | "generation"
     | "isTogether"
+    | "mode"
+    | "nextMode"
     | "presentConsistency"
     | "restore"
     | "heldQuota"

@@ -14,6 +14,7 @@ import type { OptionTable } from "../../../node/base/options.ts";
 import { isRunning, markOf } from "../../../node/base/process/process-mark.ts";
 import { quoteWord } from "../../../node/base/text/quote-word.ts";
 import { formatProblem, type Manifest, type ManifestFile, readManifest } from "../../api/v1alpha1/manifest.ts";
+import { declaredModeOf } from "../../api/v1alpha1/table/consistency.ts";
 import { listNotes } from "../../diagnosis/notes.ts";
 import { type BackupManagerPort, describeBackups, LocalBackups } from "../backup/local-backups.ts";
 import type { Output } from "../output.ts";
@@ -481,7 +482,8 @@ export function describeReady(
   for (const table of plan.tables) {
     const { name, replicas, connectionSecret } = table;
     const slots = standbys.find((one) => one.name === name)?.slots ?? (table.standby ? "its source's" : table.slots);
-    const mode = table.consistency === undefined ? "" : ", consistent";
+    const declared = declaredModeOf(table);
+    const mode = declared === "Synchronous" ? "" : `, ${declared.toLowerCase()}`;
     lines.push(`  table ${name}: ${slots} slots × ${replicas}${mode}   ${client}${describeLogin(table)}`);
     lines.push(...describeBinding(connectionSecret, "    "));
     for (const login of table.logins ?? []) {

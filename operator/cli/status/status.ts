@@ -9,6 +9,7 @@ import { releaseOfLevel } from "../../../node/meta/protocol-version.ts";
 import { describeForecast } from "../../../node/meta/reports/disk-forecast.ts";
 import { engineOf } from "../../../node/meta/reports/engine-report.ts";
 import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
+import { describeMode } from "../../api/v1alpha1/table/consistency.ts";
 import { putBlockedFirst } from "../../diagnosis/blocked-pods.ts";
 import type { CommandTarget } from "../../diagnosis/commands.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
@@ -62,7 +63,7 @@ export async function runStatus(source: StatusSource, options: StatusOptions, ou
   printNodes(nodes, output);
   output.line();
   output.table(
-    ["TABLE", "READY", "SLOTS", "REPLICAS", "PASSWORD", "KEYS", "SIZE", "LEADERS", "MOVING", "CONSISTENCY"],
+    ["TABLE", "READY", "SLOTS", "REPLICAS", "PASSWORD", "KEYS", "SIZE", "LEADERS", "MOVING", "MODE"],
     tables.map(tableRow),
   );
   printStandbys(tables, output);
@@ -168,7 +169,7 @@ function tableRow(table: TableReply): string[] {
     `${countMarkOf(table.spec)}${formatBytes(table.bytes)}`,
     table.isTogether === undefined ? "spread" : table.isTogether ? "together" : "gathering",
     `${table.slots.migrating ?? 0}`,
-    modeOf(table),
+    describeMode(table),
   ];
 }
 
@@ -177,9 +178,4 @@ function tableReadinessOf(table: TableReply): string {
   if (isSettling) return "?";
   if (restore?.state === "restoring") return "restoring";
   return findUnfilledState(table) ?? (isReady ? "yes" : "no");
-}
-
-function modeOf({ spec, presentConsistency }: TableReply): string {
-  const wanted = spec.consistency === "Consistent" ? "consistent" : "asynchronous";
-  return presentConsistency === undefined ? wanted : `becoming ${wanted}`;
 }

@@ -15,6 +15,7 @@ import {
 } from "../../../node/meta/api/insight-api.ts";
 import type { NodeReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
+import { presentModeOf } from "../../api/v1alpha1/table/consistency.ts";
 import { nodeStateOf } from "../../diagnosis/node-state.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import { listProgress, printArchive } from "../backup/backup-status.ts";
@@ -109,7 +110,7 @@ function printHead(
   const readiness = table.isSettling
     ? "not known yet"
     : (findUnfilledState(table) ?? (table.isReady ? "ready" : "not ready"));
-  const mode = (table.presentConsistency ?? table.spec.consistency).toLowerCase();
+  const mode = presentModeOf(table).toLowerCase();
   output.line(`table     ${table.name}   ${readiness}   ${mode}, ${formatCount(table.replicas, "replica")}`);
   const mark = countMarkOf(table.spec);
   const caveat = mark && " (keyCount Approximate: both can be too high)";

@@ -27,7 +27,13 @@ import type { Caller, ManagerPoll, ManagerPoller } from "../manager-poller.ts";
 import type { ManagerConnections, ManagerPort } from "../manager-port.ts";
 import { isAuxiliaryPod, isReady, podsOf } from "../pods/core/node-sets.ts";
 import type { MachineZoneReader } from "../pods/machine-zones.ts";
-import { awaitsPromotion, awaitsRestore, tableNameOf } from "../table/core/table-observation.ts";
+import {
+  awaitsPromotion,
+  awaitsRestore,
+  isOptedOut,
+  type LiveTable,
+  tableNameOf,
+} from "../table/core/table-observation.ts";
 import { CertificateReader, textsOf } from "../tls/certificate-reader.ts";
 import { ClientCertificateReader } from "../tls/client-certificate-reader.ts";
 import { announcedAddresses } from "./core/external-addresses.ts";
@@ -63,7 +69,7 @@ export class ClusterObserver {
     const { manager, tables } = await this.#askManager(objects);
     const after = this.#declaredTables(live);
     const orphanedTables = before && after && tables?.filter(({ name }) => !before.has(name) && !after.has(name));
-    const seen = { ...objects, manager, orphanedTables };
+    const seen = { ...objects, manager, orphanedTables, optOuts: this.#declaredTables(live, isOptedOut) };
     const machineZones = await this.#deps.machineZones?.read(seen, signal);
     return { ...seen, machineZones, ...(spec.service.announce && this.#observeExternal(seen, tables)) };
   }
@@ -83,10 +89,13 @@ export class ClusterObserver {
   }
 
   /** Returns the table names that the cluster's PikaTables declare, or undefined while the PikaTables cannot be listed. */
-  #declaredTables(live: LiveCluster): ReadonlySet<string> | undefined {
+  #declaredTables(
+    live: LiveCluster,
+    isWanted: (table: LiveTable) => boolean = () => true,
+  ): ReadonlySet<string> | undefined {
     const { tables } = this.#deps.caches.of(live.metadata.namespace ?? "");
     if (!tables.hasSynced || tables.forbidden !== undefined) return undefined;
-    return new Set(tables.byIndex(BY_CLUSTER, keyOf(live)).map(tableNameOf));
+    return new Set(tables.byIndex(BY_CLUSTER, keyOf(live)).filter(isWanted).map(tableNameOf));
   }
 
   /** Returns a client for the cluster's managers, or undefined until the cluster secret and the operator's certificate exist. */

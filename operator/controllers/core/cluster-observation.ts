@@ -165,6 +165,8 @@ export interface ClusterObservation {
   readonly manager: ManagerView;
   /** Tables that no PikaTable declares; undefined while the managers or the PikaTables cannot be read. */
   readonly orphanedTables?: readonly TableReply[] | undefined;
+  /** The tables whose PikaTables say `replication: Asynchronous`; undefined while the PikaTables cannot be read. */
+  readonly optOuts?: ReadonlySet<string> | undefined;
   /** Whether any of the cluster's PikaTables has an unfinished restore. */
   readonly hasRestores?: boolean;
   /** Whether one of the cluster's PikaTables is a standby that has not been promoted. */

@@ -1,7 +1,8 @@
-/** Findings caused by a table's own settings: quotas, a restore, a change of consistency, or too few replicas. Pure. */
+/** Findings caused by a table's own settings: quotas, a restore, a change of mode, or too few replicas. Pure. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
+import { nextModeOf, presentModeOf } from "../../api/v1alpha1/table/consistency.ts";
 import { namesOf, type RuleInput, type TableFacts } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import { capitalize, nameTables } from "../wording.ts";
@@ -52,17 +53,18 @@ export function findRestores({ tables }: RuleInput): Finding[] {
 }
 
 /**
- * Reports tables whose `consistency` setting is being changed.
+ * Reports tables whose mode is being changed.
  * A table is skipped if the manager has already reported what blocks its change.
  */
 export function findModeChanges({ tables, reported }: RuleInput): Finding[] {
   return tables.flatMap((table) => {
-    const { name, spec, presentConsistency } = table;
-    if (presentConsistency === undefined) return [];
+    const { name } = table;
+    const next = nextModeOf(table);
+    if (next === undefined) return [];
     if (reported.some((one) => one.reason === "ChangingConsistency" && one.tables.includes(name))) return [];
     return makeFinding("ChangingConsistency", {
-      ...titleOf([table], `is changing to ${spec.consistency}`, ""),
-      text: `the table is changing from ${presentConsistency} to ${spec.consistency}`,
+      ...titleOf([table], `is changing to ${next}`, ""),
+      text: `the table is changing from ${presentModeOf(table)} to ${next}`,
     });
   });
 }

@@ -42,9 +42,9 @@ spec:
           type: integer
           jsonPath: .status.replicas
           description: Replicas of each slot.
-        - name: Consistency
+        - name: Mode
           type: string
-          jsonPath: .spec.consistency
+          jsonPath: .status.mode
           description: When writes are acknowledged.
         - name: Keys
           type: integer
@@ -148,8 +148,12 @@ spec:
                   message: spec.minInSyncReplicas counts followers, so it must be below spec.replicas, which defaults to 2, or to 3 in a consistent table
                 - rule: "!(has(self.consistency) && self.consistency == 'Consistent') || !has(self.replicas) || self.replicas != 2"
                   message: "spec.replicas must be 1 or at least 3 in a consistent table: a majority of two is both, so the loss of either would stop the table"
+                - rule: "!(has(self.replication) && self.replication == 'Asynchronous') || !(has(self.consistency) && self.consistency == 'Consistent')"
+                  message: "spec.replication cannot be Asynchronous with consistency: Consistent, which waits for a majority of the replicas: remove one of the two fields"
+                - rule: "!(has(self.replication) && self.replication == 'Asynchronous') || !has(self.minInSyncReplicas) || self.minInSyncReplicas == 0"
+                  message: "spec.replication cannot be Asynchronous with minInSyncReplicas, which waits for followers: remove one of the two fields"
                 - rule: "!(has(oldSelf.consistency) && oldSelf.consistency == 'Consistent') || (has(self.leaders) ? self.leaders : 'Spread') == (has(oldSelf.leaders) ? oldSelf.leaders : 'Spread')"
-                  message: "spec.leaders cannot be changed in a consistent table: set spec.consistency to Asynchronous, wait until the table is Ready, and then change it"
+                  message: "spec.leaders cannot be changed in a consistent table: remove spec.consistency, wait until the table is Ready, and then change it"
                 - rule: "!has(self.replicaOf) || !has(self.restore)"
                   message: "spec.restore cannot be combined with spec.replicaOf, which fills the table itself: remove one"
                 - rule: "!has(self.replicaOf) || has(self.replicaOf.promote) || !has(self.consistency) || self.consistency != 'Consistent'"
@@ -200,18 +204,23 @@ spec:
                   description: Number of replicas of each slot, including the leader. Defaults to 2, or to 1 in a cluster with one node. A consistent table defaults to 3 and cannot have 2.
                   minimum: 1
                   maximum: 7
+                replication:
+                  type: string
+                  description: Synchronous acknowledges a write once the leader has synced it to disk and every in-sync follower has it. Asynchronous acknowledges it at once, and can lose it in a failure. Defaults to Synchronous. Below feature level 8, both run asynchronously. It can be changed.
+                  enum:
+                    - Synchronous
+                    - Asynchronous
                 minInSyncReplicas:
                   type: integer
-                  description: Number of followers that must have a write before it is acknowledged. With fewer followers in sync, writes are refused. Must be less than replicas. Defaults to 0. It has no effect in a consistent table.
+                  description: With fewer in-sync followers than this, a synchronous table refuses writes. Must be less than replicas. Defaults to 0. It excludes replication Asynchronous, and has no effect in a consistent table.
                   minimum: 0
                   maximum: 6
                 consistency:
                   type: string
-                  description: Asynchronous acknowledges a write once the leader has it. Consistent waits until a majority of the replicas has synced it, and lets the replicas elect their leader. It can be changed.
+                  description: "Consistent acknowledges a write once a majority of the replicas has synced it, and lets the replicas elect their leader. Asynchronous is the same as leaving the field out: replication then decides, and defaults to Synchronous. It can be changed."
                   enum:
                     - Asynchronous
                     - Consistent
-                  default: Asynchronous
                 distribution:
                   type: string
                   description: How keys are spread over slots. Hash uses Redis Cluster's rule. Range gives each slot a range of keys between two splitKeys, and implies orderedKeys. It cannot be changed.
@@ -403,7 +412,7 @@ spec:
                   description: If true, all nodes refuse writes with a READONLY error. The condition ReadOnly says when that is in force. Keys still expire. It can be changed. Defaults to false.
                 leaders:
                   type: string
-                  description: Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader. Defaults to Spread. It can be changed while the table is asynchronous.
+                  description: Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader. Defaults to Spread. It can be changed unless the table is consistent.
                   enum:
                     - Spread
                     - Together
@@ -816,6 +825,13 @@ spec:
                   description: Number of replicas of each slot, including when the spec leaves it to the default.
                   minimum: 0
                   maximum: 9007199254740991
+                mode:
+                  type: string
+                  description: The mode that is in effect. A table that is to be synchronous is Asynchronous below feature level 8, during a restore, and as a standby.
+                  enum:
+                    - Synchronous
+                    - Asynchronous
+                    - Consistent
                 slots:
                   type: object
                   description: Counts of slots.

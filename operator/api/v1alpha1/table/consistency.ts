@@ -1,13 +1,12 @@
 /**
- * The mode that a table's spec declares with `consistency` and `replication`, and what each mode requires of the spec. Pure.
+ * The mode that a table's spec declares with `consistency` and `replication`, and the mode that is in effect. Pure.
  * The mode takes two fields, because the API server has stored `consistency: Asynchronous` in every table that 0.7.0 created
  * without that field. So that value means only "not consistent".
  */
 
-import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
+import type { TableMode, TableReply, TableSpec } from "../../../../node/meta/api/manager-api.ts";
 
-export const TABLE_MODES = ["Synchronous", "Asynchronous", "Consistent"] as const;
-export type TableMode = (typeof TABLE_MODES)[number];
+export const TABLE_MODES = ["Synchronous", "Asynchronous", "Consistent"] as const satisfies readonly TableMode[];
 
 /** The fields of a manifest, or of the managers' spec, that decide the mode. */
 export interface ModeFields {
@@ -44,4 +43,22 @@ export function findReplicationFault({ consistency, replication, minInSyncReplic
 export function modeFieldsOf(spec: ModeFields): Pick<TableSpec, keyof ModeFields> {
   const { consistency = "Asynchronous", replication, minInSyncReplicas } = spec;
   return { consistency, ...(replication && { replication }), ...(minInSyncReplicas ? { minInSyncReplicas } : {}) };
+}
+
+type ModeReply = Pick<TableReply, "spec" | "mode" | "nextMode" | "presentConsistency">;
+
+/** The mode that is in effect. Managers without the transition `synchronousTables` report only the consistency. */
+export function presentModeOf({ mode, presentConsistency, spec }: ModeReply): TableMode {
+  return mode ?? presentConsistency ?? spec.consistency;
+}
+
+/** The mode that the table is changing to. Undefined unless it is changing. */
+export function nextModeOf({ nextMode, presentConsistency, spec }: ModeReply): TableMode | undefined {
+  return nextMode ?? (presentConsistency && spec.consistency);
+}
+
+/** The table's mode for a list of tables, such as `synchronous` or `becoming consistent`. */
+export function describeMode(table: ModeReply): string {
+  const next = nextModeOf(table);
+  return (next === undefined ? presentModeOf(table) : `becoming ${next}`).toLowerCase();
 }

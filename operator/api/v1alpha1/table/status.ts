@@ -4,6 +4,7 @@ import { z } from "zod";
 import { MAX_USER_NAME_LENGTH, MAX_USERS_OF_TABLE } from "../../../../node/meta/tables/table-users.ts";
 import { conditions, dateTime, reported, slotCounts, usageTime } from "../conditions.ts";
 import { listMap } from "../fields.ts";
+import { TABLE_MODES } from "./consistency.ts";
 
 export const tableStatus = z
   .strictObject({
@@ -13,6 +14,12 @@ export const tableStatus = z
       .min(0)
       .optional()
       .describe("Number of replicas of each slot, including when the spec leaves it to the default."),
+    mode: z
+      .enum(TABLE_MODES)
+      .optional()
+      .describe(
+        "The mode that is in effect. A table that is to be synchronous is Asynchronous below feature level 8, during a restore, and as a standby.",
+      ),
     slots: slotCounts.optional(),
     distribution: z
       .enum(["Hash", "Range"])

@@ -9,6 +9,7 @@ import type { PutClusterRequest } from "../../../../node/meta/api/manager-api.ts
 import { failoverOf } from "../../../api/v1alpha1/cluster/failover.ts";
 import { heldLevelOf } from "../../../api/v1alpha1/cluster/held-level.ts";
 import { findConfigFault, liveConfigOf, startFlagsOf } from "../../../api/v1alpha1/cluster/node-config.ts";
+import { hasUnstoredOptOut, holdForOptOuts } from "../../../api/v1alpha1/table/opt-outs.ts";
 import { clusterPlacementOf } from "../../../api/v1alpha1/table/placement.ts";
 import { SECRETS } from "../../../kube/secret-reader.ts";
 import { etcdReplicas } from "../../../resources/addresses.ts";
@@ -21,7 +22,7 @@ import { disruptionBudget } from "../../../resources/network.ts";
 import { nodeMemoryBytes } from "../../../resources/node-memory.ts";
 import { totalOf } from "../../../resources/node-spread.ts";
 import { inputHash } from "../../../resources/pod-inputs.ts";
-import type { Claim, ClusterObservation } from "../../core/cluster-observation.ts";
+import type { Claim, ClusterObservation, LeadingManager } from "../../core/cluster-observation.ts";
 import { isServing } from "../../core/conditions.ts";
 import { healthOfCluster } from "../../core/health/health.ts";
 import { judgeReadiness } from "../../core/health/readiness.ts";
@@ -382,6 +383,17 @@ function planPasswordOnly({ observation, hashPassword }: PlanInput, clusterId: s
   return { owner, generation, adopt, spec: { ...spec, adminPasswordHashes } };
 }
 
+/** The limit on the feature level. While the PikaTables cannot be read, a limit that they may have caused stays. */
+function planHeldLevel(
+  { spec, optOuts }: ClusterObservation,
+  { status, cluster, tables }: LeadingManager,
+): ReturnType<typeof heldLevelOf> {
+  const held = heldLevelOf(spec);
+  const lowered = holdForOptOuts(held, status);
+  const mustWait = optOuts ? hasUnstoredOptOut(optOuts, tables) : cluster.spec?.featureLevel === lowered.featureLevel;
+  return mustWait ? lowered : held;
+}
+
 function planDesired(
   { observation, settings, hashPassword }: PlanInput,
   clusterId: string,
@@ -402,7 +414,7 @@ function planDesired(
     nodes: wantedNodeCount(observation),
     adminPasswordHashes,
     nodeConfig: { ...liveConfigOf(spec.nodes.config, settings.nodeOptions), ...tlsConfigOf(observation) },
-    ...heldLevelOf(spec),
+    ...planHeldLevel(observation, manager),
     ...failoverOf(withholdReplacement(observation)),
     ...clusterPlacementOf(spec),
     ...(backup && { backup: { ...dropAbsent({ tables: backup.tables }), expectsHeld: true as const } }),

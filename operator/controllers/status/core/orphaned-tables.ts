@@ -55,6 +55,7 @@ function describe({ name, spec }: TableReply): string {
     ...(spec.keyCount ? [`keyCount: ${spec.keyCount}`] : []),
     ...(spec.replicas === null ? [] : [`replicas: ${spec.replicas}`]),
     ...(spec.consistency === "Consistent" ? ["consistency: Consistent"] : []),
+    ...(spec.replication ? [`replication: ${spec.replication}`] : []),
     ...(spec.leaders === "Together" ? ["leaders: Together"] : []),
   ];
   return (

@@ -9,6 +9,7 @@ import { DEFAULT_CONSISTENT_REPLICAS, modeFieldsOf } from "../../../api/v1alpha1
 import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../../api/v1alpha1/table/distribution.ts";
 import { hasHeardNodes } from "../../../api/v1alpha1/table/eviction-guard.ts";
 import { findKeyCountChange, findKeyCountFault } from "../../../api/v1alpha1/table/key-count.ts";
+import { asStoredBy } from "../../../api/v1alpha1/table/opt-outs.ts";
 import { tablePlacementOf } from "../../../api/v1alpha1/table/placement.ts";
 import { isDeclared } from "../../../api/v1alpha1/table/standby-spec.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
@@ -142,7 +143,7 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
   }
   const base = requestOf(observation, users.passwordHashes ?? []);
   const ordinary = { ...base.spec, ...users.features, ...restoreMarkOf(observation, known) };
-  const wanted = withStandby(observation, known, ordinary);
+  const wanted = withStandby(observation, known, asStoredBy(manager.status, ordinary));
   const impossible =
     findStandbyFault(observation, known) ??
     judgeLayout(observation, known, wanted) ??

@@ -73,6 +73,11 @@ export function awaitsPromotion({ spec, status }: LiveTable): boolean {
   return hasReplicaOf && status?.standby?.promotedTime === undefined;
 }
 
+/** Whether the PikaTable says `replication: Asynchronous`, even if the rest of the spec cannot be parsed. */
+export function isOptedOut({ spec }: LiveTable): boolean {
+  return (spec as { readonly replication?: unknown } | undefined)?.replication === "Asynchronous";
+}
+
 /** Name of the table in the cluster. */
 export function tableNameOf({ metadata, spec }: LiveTable): string {
   // Read the raw spec, so that this works even if the rest of the spec cannot be parsed.

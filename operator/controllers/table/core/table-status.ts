@@ -1,8 +1,10 @@
 /** Builds the status of a PikaTable from its observed state and its plan. Pure. */
 
+import { hasTransition, THIS_RELEASE } from "../../../../node/base/transitions.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { countMarkOf } from "../../../../node/meta/tables/key-count.ts";
 import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
+import { presentModeOf } from "../../../api/v1alpha1/table/consistency.ts";
 import { isWritten } from "../../../kube/core/status-change.ts";
 import { PORTS } from "../../../resources/child-names.ts";
 import { RESTORING } from "../../backup/core/judge-restore.ts";
@@ -75,6 +77,7 @@ function describeTable(observation: TableObservation, plan: TablePlan, report: R
   const { known } = plan;
   const previous = live.status ?? {};
   const replicas = known?.replicas ?? previous.replicas;
+  const mode = known ? presentModeOf(known) : previous.mode;
   const slots = known ? slotsOf(known) : slotsUnheard(observation);
   const heard = manager.kind === "Leads" ? tableUsageOf(known, manager.nodes) : undefined;
   // Report no usage during a restore or a standby's first fill. Usage is updated at most every 20 s, so a partial count would
@@ -85,6 +88,7 @@ function describeTable(observation: TableObservation, plan: TablePlan, report: R
   return {
     observedGeneration: live.metadata.generation ?? 0,
     ...(replicas === undefined ? {} : { replicas }),
+    ...(mode === undefined ? {} : { mode }),
     ...(slots === undefined ? {} : { slots }),
     ...(usage
       ? { ...usage.values, size: countMarkOf(spec) + sizeText(usage.values.bytes), usageTime: usage.time }
@@ -152,7 +156,10 @@ export function tableProgressOf(observation: TableObservation, { blocker, known 
     ),
     done: isSuspended(manager)
       ? { reason: SUSPENDED, message: `${manager.message}; the data is kept` }
-      : { reason: "Ready", message: "every slot has a leader, and every follower is in sync" },
+      : {
+          reason: "Ready",
+          message: `every slot has a leader, and every follower is in sync${noteHeldMode(observation)}`,
+        },
     // Never present `EtcdUnavailable` as a normal wait of a new table.
     // Here it means that etcd refused the leading manager's request.
     failures: ["EtcdUnavailable"],
@@ -161,6 +168,13 @@ export function tableProgressOf(observation: TableObservation, { blocker, known 
   // A `Conflict` (two PikaTables declare the same table) gets a short, fixed deadline.
   // Clear `progressedMs`, so that unrelated progress in the cluster does not extend that deadline.
   return { ...progress, deadlineMs: Math.min(progress.deadlineMs, CONFLICT_DEADLINE_MS), progressedMs: 0 };
+}
+
+/** Says so if the feature level keeps an explicit `replication: Synchronous` from taking effect. Otherwise returns "". */
+function noteHeldMode({ spec, manager }: TableObservation): string {
+  if (manager.kind !== "Leads" || spec.replication !== "Synchronous" || spec.consistency === "Consistent") return "";
+  if (hasTransition({ featureLevel: manager.status.featureLevel }, "synchronousTables")) return "";
+  return `; the table is asynchronous until the cluster has feature level ${THIS_RELEASE.featureLevel}`;
 }
 
 function movesOf(manager: TablesView) {

@@ -68,3 +68,24 @@ test("a quota change with an eviction policy warns that keys are deleted, and ne
   expect(write({ maxBytes: "20", evictionPolicy: "noeviction" }).warning).toBeUndefined();
   expect(() => write({ maxBytes: "20GB" })).toThrow("write 20Gi");
 });
+
+test.each<[string, Partial<TableSpec>, object, string | undefined]>([
+  ["synchronous", { replication: "Asynchronous" }, { replication: "Synchronous" }, undefined],
+  ["Synchronous", { consistency: "Consistent" }, { replication: "Synchronous" }, "`consistency`"],
+  ["Asynchronous", { minInSyncReplicas: 1 }, { replication: "Asynchronous" }, "`minInSyncReplicas`"],
+  [
+    "Consistent",
+    { replication: "Asynchronous", replicas: 2 },
+    { consistency: "Consistent", replicas: 3 },
+    "`replication`",
+  ],
+])("the YAML for the mode %s of a table with %j names the fields to set and to remove", (mode, spec, set, removed) => {
+  const { yaml, advice, warning } = change({ kind: "mode", table: "t1", mode }, spec);
+  expect(parse(yaml).spec).toEqual(set);
+  expect(/Remove (.*) in/.exec(advice)?.[1]).toBe(removed);
+  expect(warning !== undefined).toBe(mode === "Asynchronous");
+});
+
+test("an unknown mode is refused with the list of modes", () => {
+  expect(() => change({ kind: "mode", table: "t1", mode: "fast" })).toThrow("Synchronous, Asynchronous, Consistent");
+});

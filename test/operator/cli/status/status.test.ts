@@ -10,7 +10,9 @@ function sourceOf(over: Partial<StatusReply>, node: Partial<NodeReply>, table: P
   const status = leads(1, over).status;
   const addresses = { announceHost: "127.0.0.1", announcePort: 9221, load: null };
   const slots = { total: 8, withLeader: 8, underReplicated: 0, lost: 0 };
-  const tables = [{ name: "t", slots, replicas: 1, spec: { passwordHashes: [] }, keys: 0, bytes: 0, ...table }];
+  const tables = [
+    { name: "t", mode: "Synchronous", slots, replicas: 1, spec: { passwordHashes: [] }, keys: 0, bytes: 0, ...table },
+  ];
   const nodes = [memberReply("n", { ...addresses, ...node })];
   const replies = withFindings({ status, nodes, tables: tables as unknown as TableReply[] });
   return {
@@ -156,13 +158,14 @@ test.each(["RocksDB", "LevelDB"])("status shows that a node's storage engine is 
   expect((await print({}, { load }, {})).join("\n")).toContain(`,${engine}\n`);
 });
 
-test("status shows a table's consistency mode, a pending mode change, and the remedy for a lost majority", async () => {
+test("status shows a table's mode, a pending mode change, and the remedy for a lost majority", async () => {
   const spec = { consistency: "Consistent", passwordHashes: [] } as unknown as TableReply["spec"];
   const modeOf = async (table: Partial<TableReply>) =>
     (await print({}, {}, table)).find(([name]) => name === "t")?.at(-1);
-  expect(await modeOf({})).toBe("asynchronous");
-  expect(await modeOf({ spec })).toBe("consistent");
-  expect(await modeOf({ spec, presentConsistency: "Asynchronous" })).toBe("becoming consistent");
+  expect(await modeOf({})).toBe("synchronous");
+  expect(await modeOf({ mode: "Asynchronous" })).toBe("asynchronous");
+  expect(await modeOf({ spec, mode: "Consistent" })).toBe("consistent");
+  expect(await modeOf({ spec, nextMode: "Consistent" })).toBe("becoming consistent");
   const slots = { total: 8, withLeader: 0, underReplicated: 8, lost: 0, withoutMajority: 8 };
   expect((await print({}, {}, { spec, slots })).join("\n")).toMatch(
     /^error: table t: 8 of 8 slots have lost the majority .*--accept-data-loss/s,

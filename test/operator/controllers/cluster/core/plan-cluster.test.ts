@@ -464,6 +464,45 @@ test("spec.featureLevel is sent to the managers", () => {
   expect(plan(running({ featureLevel: "7" })).desired?.spec).toMatchObject({ featureLevel: 7 });
 });
 
+describe("the feature level waits for replication: Asynchronous", () => {
+  function planLimit(state: {
+    readonly optOuts: readonly string[] | undefined;
+    readonly level?: number;
+    readonly isStored?: boolean;
+    readonly limit?: number;
+  }) {
+    const now = running();
+    const { manager } = now;
+    if (manager.kind === "Unavailable" || !manager.cluster.spec) throw new Error("a manager has the spec");
+    const { optOuts, level = 7, isStored, limit } = state;
+    const stored = isStored && { replication: "Asynchronous" as const };
+    const { desired } = plan({
+      ...now,
+      optOuts: optOuts && new Set(optOuts),
+      manager: {
+        ...manager,
+        status: { ...manager.status, featureLevel: level },
+        cluster: { ...manager.cluster, spec: { ...manager.cluster.spec, featureLevel: limit } },
+        tables: manager.tables.map((table) => ({ ...table, spec: { ...table.spec, ...stored } })),
+      },
+    });
+    return desired ? (desired.spec.featureLevel ?? "lifted") : "unchanged";
+  }
+
+  test.each([
+    [{ optOuts: [] }, "unchanged"],
+    [{ optOuts: ["orders"] }, 7],
+    [{ optOuts: ["orders"], limit: 7 }, "unchanged"],
+    [{ optOuts: ["orders"], limit: 7, isStored: true }, "lifted"],
+    [{ optOuts: ["not-created-yet"] }, "unchanged"],
+    [{ optOuts: ["orders"], level: 8 }, "unchanged"],
+    [{ optOuts: undefined }, "unchanged"],
+    [{ optOuts: undefined, limit: 7 }, "unchanged"],
+  ])("with %j, the limit is %s", (state, limit) => {
+    expect(planLimit(state)).toBe(limit);
+  });
+});
+
 test("nodes.config.compression becomes a node flag only if it is set", () => {
   const planOf = (config: Record<string, string>) => plan(running({ nodes: { replicas: 3, config } }));
   expect(planOf({}).blueprint?.nodeFlags).toEqual({});

@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { Finding } from "../../../../../node/meta/api/findings-api.ts";
 import type { NodeReply, TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { tableSpec } from "../../../../../operator/api/v1alpha1/pika-table.ts";
@@ -16,6 +16,7 @@ import {
   memberReply,
   NOW_MS,
   observe,
+  tableWith,
   withFindings,
 } from "../../../../support/operator/cluster-observations.ts";
 import { tableStatusOf } from "../../../../support/operator/reconciles.ts";
@@ -483,4 +484,54 @@ test("a connection Secret cannot expose the credentials of the cluster's archive
   });
   const spec = { connectionSecret: "leak", passwordSecretRef: { name: "s3", key: "AWS_SECRET_ACCESS_KEY" } };
   expect(findBindingFault(observeTable(spec, { cluster }))).toMatchObject({ kind: "Fail", reason: "InvalidSpec" });
+});
+
+describe("spec.replication", () => {
+  const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
+  const stored = tableWith(slots, {
+    owner: "uid-orders",
+    generation: 2,
+    spec: plan(observeTable()).desired?.spec as TableReply["spec"],
+  });
+
+  function observeAt(spec: object, levels: { featureLevel: number; maxFeatureLevel: number }, known = stored) {
+    const manager = managerWith([known]);
+    return observeTable(spec, { manager: { ...manager, status: { ...manager.status, ...levels } } });
+  }
+
+  test.each([{}, { consistency: "Asynchronous" }, { replication: "Asynchronous" }, { replication: "Synchronous" }])(
+    "managers of 0.7.0, which would drop the field, count as having the spec %j",
+    (spec) => {
+      const made = plan(observeAt(spec, { featureLevel: 7, maxFeatureLevel: 7 }));
+      expect(made).toMatchObject({ desired: undefined, blocker: undefined, isApplied: true });
+    },
+  );
+
+  test("the same generation is sent again with the field, once the leading manager stores it", () => {
+    const made = plan(observeAt({ replication: "Asynchronous" }, { featureLevel: 7, maxFeatureLevel: 8 }));
+    expect(made.desired).toMatchObject({ generation: 2, spec: { replication: "Asynchronous" } });
+  });
+
+  test.each([
+    [7, "Asynchronous", true],
+    [8, "Synchronous", false],
+  ] as const)("at level %i, the status of an explicitly synchronous table says %s", (featureLevel, mode, isNoted) => {
+    const known = { ...stored, mode, spec: { ...stored.spec, replication: "Synchronous" as const } };
+    const observation = observeAt({ replication: "Synchronous" }, { featureLevel, maxFeatureLevel: 8 }, known);
+    const { status } = reportTable(observation, plan(observation));
+    const ready = status.conditions?.find(({ type }) => type === "Ready");
+    expect([status.mode, ready?.status, ready?.message.includes("until the cluster has feature level 8")]).toEqual([
+      mode,
+      "True",
+      isNoted,
+    ]);
+  });
+
+  test("a table is not ready while it becomes synchronous", () => {
+    const known = { ...stored, mode: "Asynchronous", nextMode: "Synchronous", isReady: false } as const;
+    expect(plan(observeAt({}, { featureLevel: 8, maxFeatureLevel: 8 }, known)).blocker).toMatchObject({
+      reason: "ChangingConsistency",
+      message: expect.stringContaining("from Asynchronous to Synchronous"),
+    });
+  });
 });
