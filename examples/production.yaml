@@ -29,7 +29,6 @@ spec:
     config:
       # A third of the memory. Indexes, client buffers and the page cache need the rest.
       cacheBytes: 4Gi
-      fsync: everysec
       # These threads handle the sockets and TLS of clients, which leaves the command thread to execute commands.
       ioThreads: 2
       maxClients: 20000
@@ -113,7 +112,7 @@ spec:
   deletionPolicy: Retain
 ---
 # The table of clients that send a password without a user name. With three replicas, the data survives the loss of one
-# while another restarts. A failover can lose the last writes.
+# while another restarts.
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata:
@@ -141,8 +140,8 @@ spec:
     name: main
   slots: 256
   replicas: 3
-  # A write is acknowledged only after a follower has it, so it survives the loss of the leader.
-  # To survive a power loss of several machines too, set spec.nodes.config.fsync of the cluster to always.
+  # By default, a write is acknowledged once the leader has synced it and the in-sync followers have it. This field also
+  # refuses writes while no follower is in sync. A cache would set `replication: Asynchronous` instead.
   minInSyncReplicas: 1
   passwordSecretRef:
     name: orders-password
@@ -150,8 +149,8 @@ spec:
   # The operator maintains this Secret for the application, with host, port, username, password and url.
   connectionSecret: orders-connection
 ---
-# Data that must never be lost or read stale. A write is acknowledged once two of the three replicas have synced it,
-# whatever fsync is set to, and the replicas elect their leader even while the managers are down.
+# Data that must fail over even while the managers are down. A write is acknowledged once two of the three replicas have
+# synced it, and the replicas elect their leader.
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata:

@@ -44,6 +44,6 @@ spec:
     # These need only the rights to list and to read.
     credentialsSecretRef:
       name: source-credentials
-    # A failover in the source can lose its last writes. With this delay the standby rarely has applied them.
+    # A failover in an asynchronous source can lose its last writes. With this delay the standby rarely has applied them.
     delaySeconds: 10
     # promote: {}
