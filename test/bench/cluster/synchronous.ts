@@ -137,7 +137,7 @@ class SwitchedTable {
     await waitFor(async () => (await cluster.ask((client) => client.table("default"))).mode === replication);
     const { epoch } = await cluster.whenReady();
     await waitFor(async () =>
-      (await cluster.ask((client) => client.nodes())).every((node) => (node.epoch ?? 0) >= epoch),
+      (await cluster.ask((client) => client.nodes())).every((node) => node.knownEpoch >= epoch),
     );
   }
 
