@@ -4,7 +4,7 @@
  *
  * Limits
  * - If a process waits 400 ms for a CPU core, the step prints that and tolerates the same effects as for a paused node.
- *   The check for errors is therefore weaker on a busy machine. Consistent tables and tables with `minInSyncReplicas`
+ *   The check for errors is therefore weaker on a busy machine. Synchronous and consistent tables
  *   must still lose nothing.
  * - A simulated power cut drops only the unsynced bytes of the binlog. Other files are unaffected.
  * - `pika up` has no internal TLS. Fields that only Kubernetes reads are in the manifests, but have no effect.

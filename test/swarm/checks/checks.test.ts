@@ -131,6 +131,22 @@ const CASES: readonly (readonly [string, Change, keyof typeof CHECKS | "nothing"
     { more: [failed("broken", "closed"), read(6, 9)], promise: { ...INTERRUPTED, readsLast: true } },
     "phantom",
   ],
+  [
+    "the follower of a consistent table does",
+    {
+      more: [failed("broken", "closed"), read(6, 9, { mayReadStale: true })],
+      promise: { ...INTERRUPTED, readsLast: true, followerReadsLast: true },
+    },
+    "phantom",
+  ],
+  [
+    "the follower of a synchronous table does",
+    {
+      more: [failed("broken", "closed"), read(6, 9, { mayReadStale: true })],
+      promise: { ...INTERRUPTED, readsLast: true, followerReadsLast: false },
+    },
+    "nothing",
+  ],
   ["an asynchronous table does", { more: [failed("broken", "closed"), read(6, 9)], promise: INTERRUPTED }, "nothing"],
   [
     "a reply contradicts itself",

@@ -85,7 +85,7 @@ function findWrongOrder(episode: Episode): string[] {
 
 /**
  * Checks that a sequence and its reads contain only numbers that were written to it. If the table guarantees `readsLast`, every
- * number that a client has read must also still exist after the step.
+ * number that a client has read from a leader must also still exist after the step.
  */
 function findPhantoms(episode: Episode): string[] {
   return episode.sequences.flatMap((sequence) => {
@@ -96,10 +96,11 @@ function findPhantoms(episode: Episode): string[] {
       ...own.filter(({ kind }) => kind === "write").map(({ value }) => value),
     ]);
     const kept = new Set([0, ...sequence.after]);
-    const { readsLast, mayExpire } = promiseOf(episode, sequence.table);
-    const allowed = readsLast && !(sequence.expires && mayExpire) ? kept : sent;
+    const { readsLast, followerReadsLast, mayExpire } = promiseOf(episode, sequence.table);
+    const mustLast = ({ mayReadStale }: SwarmOperation) =>
+      (mayReadStale ? followerReadsLast : readsLast) && !(sequence.expires && mayExpire);
     const reads = own.filter(
-      ({ kind, outcome, value }) => kind === "read" && outcome === "done" && !allowed.has(value),
+      (one) => one.kind === "read" && one.outcome === "done" && !(mustLast(one) ? kept : sent).has(one.value),
     );
     return [
       ...sequence.after

@@ -65,7 +65,7 @@ function listHistories({ sequences, operations, promises }: Facts): (ListHistory
 
 type Facts = Pick<Episode, "sequences" | "operations" | "promises">;
 
-/** Checks that the sequences of consistent tables are linearizable. A timeout of the checker also counts as a problem. */
+/** Checks that the sequences of synchronous and consistent tables are linearizable. A timeout of the checker also counts as a problem. */
 export async function checkLinearizability(
   program: string,
   facts: Facts,

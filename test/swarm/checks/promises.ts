@@ -26,8 +26,10 @@ export interface TablePromise {
   readonly mustServe: boolean;
   /** Whether keys may expire early, because a leader's clock is ahead. */
   readonly mayExpire?: boolean;
-  /** Whether a value that a client has read must never be lost afterwards. */
+  /** Whether a value that a client has read from a leader must never be lost afterwards. */
   readonly readsLast?: boolean;
+  /** Whether that also holds for reads from followers. */
+  readonly followerReadsLast?: boolean;
 }
 
 export interface Situation {
@@ -49,6 +51,7 @@ export function weakest(...promises: readonly TablePromise[]): TablePromise {
     mustServe: promises.every(({ mustServe }) => mustServe),
     mayExpire: promises.some(({ mayExpire }) => mayExpire),
     readsLast: promises.every(({ readsLast }) => readsLast),
+    followerReadsLast: promises.every(({ followerReadsLast }) => followerReadsLast),
   };
 }
 
@@ -57,9 +60,19 @@ export function hasSpareReplica({ isConsistent, replicas, minInSyncReplicas }: T
   return isConsistent ? replicas >= 3 : replicas - 1 > minInSyncReplicas;
 }
 
-/** Whether a second node has each acknowledged write, or the table is consistent. */
-function isGuarded({ isConsistent, minInSyncReplicas }: TableSettings): boolean {
-  return isConsistent || minInSyncReplicas > 0;
+/** Whether the table syncs each write before it acknowledges it, whatever `fsync` says. */
+export function isDurable({ isConsistent, isSynchronous }: TableSettings): boolean {
+  return isConsistent || isSynchronous;
+}
+
+/** Whether the loss of one replica loses no acknowledged write, if the table has another. */
+function isGuarded(table: TableSettings): boolean {
+  return isDurable(table) || table.minInSyncReplicas > 0;
+}
+
+/** Whether the managers choose the successors of the table's leaders. */
+export function needsManagedFailover({ isConsistent, replicas }: TableSettings): boolean {
+  return replicas > 1 && !isConsistent;
 }
 
 /** Whether a failover can lose acknowledged writes. */
@@ -68,7 +81,7 @@ export function canLoseWrites(table: TableSettings): boolean {
 }
 
 function unsyncedLoss({ cluster, table }: Situation): Loss {
-  if (table.isConsistent || cluster.fsync === "always") return "none";
+  if (isDurable(table) || cluster.fsync === "always") return "none";
   return cluster.fsync === "everysec" ? "unsynced" : "any";
 }
 

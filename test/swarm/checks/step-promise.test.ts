@@ -6,15 +6,16 @@ import { promiseInStep, type StepFacts } from "./step-promise.ts";
 interface Case extends Partial<Pick<StepFacts, "onVictim" | "isStarved">> {
   readonly fsync?: string;
   readonly mode?: string;
+  readonly featureLevel?: string;
   readonly edit?: Edit;
 }
 
 function promised(
   fault: FaultName,
   table: Spec,
-  { fsync = "everysec", mode = "Automatic", edit, ...facts }: Case = {},
+  { fsync = "everysec", mode = "Automatic", featureLevel, edit, ...facts }: Case = {},
 ) {
-  const cluster = { nodes: { config: { fsync } }, failover: { mode } };
+  const cluster = { nodes: { config: { fsync } }, failover: { mode }, featureLevel };
   const setup = { cluster, tables: { one: { clusterRef: { name: "swarm" }, ...table } } };
   const step = {
     fault,
@@ -29,16 +30,21 @@ function promised(
 }
 
 const CONSISTENT = { consistency: "Consistent" };
+const ASYNCHRONOUS = { replication: "Asynchronous" };
 const GUARDED = { replicas: 3, minInSyncReplicas: 1 };
 
 test.each<[Spec, Case, string]>([
-  [{ replicas: 1 }, {}, "none unsynced unsynced"],
-  [{ replicas: 1 }, { fsync: "no" }, "none any any"],
-  [{}, {}, "saved recent unsynced"],
-  [{}, { fsync: "always" }, "saved saved none"],
-  [{}, { mode: "Manual" }, "none recent unsynced"],
-  [GUARDED, {}, "none none unsynced"],
-  [GUARDED, { fsync: "always" }, "none none none"],
+  [{}, { fsync: "no" }, "none none none"],
+  [{ replicas: 1 }, { fsync: "no" }, "none none none"],
+  [{}, { featureLevel: "7" }, "saved recent unsynced"],
+  [{ ...ASYNCHRONOUS, replicas: 1 }, {}, "none unsynced unsynced"],
+  [{ ...ASYNCHRONOUS, replicas: 1 }, { fsync: "no" }, "none any any"],
+  [ASYNCHRONOUS, {}, "saved recent unsynced"],
+  [ASYNCHRONOUS, { fsync: "always" }, "saved saved none"],
+  [ASYNCHRONOUS, { mode: "Manual" }, "none recent unsynced"],
+  [GUARDED, {}, "none none none"],
+  [GUARDED, { featureLevel: "7" }, "none none unsynced"],
+  [GUARDED, { featureLevel: "7", fsync: "always" }, "none none none"],
   [CONSISTENT, { fsync: "no" }, "none none none"],
 ])("the manual's table of losses: %j with %j", (table, settings, wanted) => {
   const faults = ["kill", "power-cut", "power-cut-all"] as const;
@@ -57,11 +63,12 @@ test("a table without a replica on the victim must not notice the fault", () => 
 
 test("a table that changes its mode has the weaker promise of the two", () => {
   const edit = { table: "one", path: "consistency", value: "Consistent" };
-  expect(promised("kill", {}, { edit })).toMatchObject({ loss: "saved", mustServe: true, readsLast: false });
-  expect(promised("kill", CONSISTENT)).toMatchObject({ loss: "none", readsLast: true });
+  expect(promised("kill", ASYNCHRONOUS, { edit })).toMatchObject({ loss: "saved", mustServe: true, readsLast: false });
+  expect(promised("kill", {}, { edit })).toMatchObject({ loss: "none", readsLast: true, followerReadsLast: false });
+  expect(promised("kill", CONSISTENT)).toMatchObject({ loss: "none", readsLast: true, followerReadsLast: true });
 });
 
 test("a starved process excuses no loss that a pause would not", () => {
   const starved = (table: Spec) => promised("hand-over", table, { isStarved: true });
-  expect([{}, GUARDED, CONSISTENT].map((table) => starved(table).loss)).toEqual(["saved", "none", "none"]);
+  expect([ASYNCHRONOUS, {}, CONSISTENT].map((table) => starved(table).loss)).toEqual(["saved", "none", "none"]);
 });

@@ -4,7 +4,7 @@ import type { Fault } from "../faults/fault.ts";
 import { FAULTS } from "../faults/faults.ts";
 import type { Step } from "../plan/plan.ts";
 import { applyEdit, clusterSettings, type Edit, type Setup, tableSettings } from "../plan/setup.ts";
-import { type Situation, type TablePromise, UNDISTURBED, weakest, whenNodeFails } from "./promises.ts";
+import { isDurable, type Situation, type TablePromise, UNDISTURBED, weakest, whenNodeFails } from "./promises.ts";
 
 /** The effects that editing a field may have on clients. Edits of fields without an `EditEffect` must not affect clients. */
 interface EditEffect {
@@ -68,7 +68,8 @@ export function promiseInStep(table: string, { step, setup, onVictim, isStarved 
       (isEdited && effectOf(edit)?.promise(situation)) || UNDISTURBED,
       isStarved ? { ...UNDISTURBED, loss: whenNodeFails({ ...situation, isOnVictim: true }).loss } : UNDISTURBED,
     );
-    return { ...promise, readsLast: situation.table.isConsistent && promise.loss === "none" };
+    const readsLast = isDurable(situation.table) && promise.loss === "none";
+    return { ...promise, readsLast, followerReadsLast: readsLast && situation.table.isConsistent };
   });
   return weakest(...promises);
 }

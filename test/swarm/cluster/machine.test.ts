@@ -23,6 +23,9 @@ test("a process gets its machine's clock and boot id, and a power cut drops what
   const script = `import { fdatasyncSync, openSync, readFileSync, writeSync } from "node:fs";
     const fd = openSync("${binlog}/1.log", "a");
     writeSync(fd, "synced"), fdatasyncSync(fd), writeSync(fd, " and not");
+    const filled = openSync("${binlog}/2.log", "w+");
+    writeSync(filled, Buffer.alloc(30)), writeSync(filled, Buffer.from("synced"), 0, 6, 0), fdatasyncSync(filled);
+    writeSync(filled, Buffer.from("lost"), 0, 4, 6);
     process.stdout.write(Date.now() + " " + readFileSync("/proc/sys/kernel/random/boot_id", "utf8"));`;
   // Disable `process.setgid`, which the preload script calls, because it needs root.
   const flags = [
@@ -39,7 +42,8 @@ test("a process gets its machine's clock and boot id, and a power cut drops what
     }).split(" ");
   const [time, boot] = runNode();
   const always = Object.assign(new Dice(1), { chance: () => true });
-  expect(machine.losePower(binlog, always)).toBe(" and not".length);
+  expect(machine.losePower(binlog, always)).toBe(" and not".length + "lost".length);
+  expect(readFileSync(join(binlog, "2.log"), "utf8")).toBe("synced".padEnd(30, "\0"));
   expect(readFileSync(join(binlog, "1.log"), "utf8")).toBe("synced");
   machine.set({ clockOffsetMs: 1e12 });
   const [laterTime, laterBoot] = runNode();

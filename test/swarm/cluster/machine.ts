@@ -45,11 +45,15 @@ export class Machine {
     const durable = readDurableSizes(readFileSync(`${this.#path}.synced`, "utf8"));
     let droppedBytes = 0;
     const lines = readdirSync(binlog).map((name) => {
-      const { ino, size } = statSync(join(binlog, name));
+      const path = join(binlog, name);
+      const { ino, size } = statSync(path);
       const synced = Math.min(size, durable.get(ino) ?? 0);
-      const kept = dice.chance(0.7) ? synced : dice.between(synced, size);
-      truncateSync(join(binlog, name), kept);
-      droppedBytes += size - kept;
+      const written = Math.max(synced, readFileSync(path).findLastIndex((byte) => byte !== 0) + 1);
+      const kept = dice.chance(0.7) ? synced : dice.between(synced, written);
+      truncateSync(path, kept);
+      // If the log had zeros ahead of it, the dropped bytes become zeros again.
+      if (written < size) truncateSync(path, size);
+      droppedBytes += written - kept;
       return `${ino} ${kept}\n`;
     });
     writeFileSync(`${this.#path}.synced`, lines.join(""), { flag: "a" });

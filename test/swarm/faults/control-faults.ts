@@ -9,8 +9,8 @@ import { kill } from "./process-faults.ts";
 const hasEtcd = (setup: Setup) => clusterSettings(setup).hasEtcd;
 
 /**
- * The guarantees when a manager fails together with a node. Any table may see errors, because an asynchronous slot whose leader
- * has just stepped down must wait for a manager.
+ * The guarantees when a manager fails together with a node. Any table may see errors, because only a consistent slot can
+ * replace its leader or go on without a follower while no manager leads.
  */
 const whenManagerFailsToo = (situation: Situation) => ({ ...whenNodeFails(situation), mayFail: true });
 

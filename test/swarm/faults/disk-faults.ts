@@ -124,6 +124,18 @@ async function compactAll({ cluster }: Scene): Promise<void> {
   }
 }
 
+/** Waits for the cluster to heal. If only a retired node had a slot's last writes, runs the command that the status recommends. */
+async function acceptLostCopies({ cluster, expect, note }: Scene): Promise<void> {
+  await expect("healing", async () => {
+    const { findings = [] } = await cluster.manager.status();
+    for (const { remedy } of findings.filter(({ text }) => text.includes("(retired)"))) {
+      const command = /^to go on without .*`pika (failover .* --accept-data-loss)`/.exec(remedy ?? "")?.[1];
+      if (command) note(`pika ${command} exits with ${(await cluster.pika(...command.split(" "))).code}`);
+    }
+    return await cluster.listUnrest();
+  });
+}
+
 const hasAdministrator = (setup: Setup): boolean => clusterSettings(setup).adminPassword !== undefined;
 
 export const DISK_FAULTS = {
@@ -253,6 +265,8 @@ export const DISK_FAULTS = {
       cluster.switchOn([absent, damaged]);
       await scene.wait(6000);
     },
+    // The damaged log may have been the last copy of a synchronous slot's writes.
+    end: acceptLostCopies,
   },
   /** Stops the cluster with `pika down`, deletes a database file of one node, and starts the cluster again with `pika up`. */
   "stop-all-damaged": {

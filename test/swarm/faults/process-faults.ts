@@ -5,6 +5,7 @@ import {
   canLoseWrites,
   hasSpareReplica,
   INTERRUPTED,
+  needsManagedFailover,
   UNDISTURBED,
   whenAllLosePower,
   whenNodeFails,
@@ -166,7 +167,7 @@ export const PROCESS_FAULTS = {
   },
   "kill-two": {
     overlapsErrands: true,
-    prefers: canLoseWrites,
+    prefers: needsManagedFailover,
     promise: (situation) => ({ ...whenNodeFails({ ...situation, isOnVictim: true }), mustServe: false }),
     async begin(scene) {
       await kill(scene, scene.victim);

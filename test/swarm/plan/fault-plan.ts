@@ -12,7 +12,7 @@ import type { Dice } from "./dice.ts";
 
 export interface DrawnFault {
   readonly name: FaultName;
-  /** Whether the fault interrupts an edit that changes a table's replicas, leaders or consistency. */
+  /** Whether the fault interrupts an edit that changes a table's replicas, leaders or mode. */
   readonly interrupts?: true;
 }
 

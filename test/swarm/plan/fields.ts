@@ -158,7 +158,8 @@ export const TABLE_FIELDS: readonly Field[] = [
   { path: "clusterRef", share: 1, edits: 0, draw: () => ({ name: CLUSTER }) },
   { path: "tableName", share: 0.25, edits: 0, draw: (_, { name }) => `${name}-named` },
   { path: "slots", share: 1, edits: 0, draw: oneOf(1, 2, 4, 8) },
-  { path: "consistency", share: 0.7, edits: 8, draw: oneOf("Asynchronous", "Consistent", "Consistent") },
+  { path: "consistency", share: 0.4, edits: 6, draw: oneOf("Asynchronous", "Consistent", "Consistent") },
+  { path: "replication", share: 0.4, edits: 6, draw: oneOf("Synchronous", "Asynchronous", "Asynchronous") },
   { path: "replicas", share: 0.7, edits: 3, draw: oneOf(1, 2, 2, 3, 3, 3, 3, 4) },
   { path: "minInSyncReplicas", share: 0.4, edits: 2, draw: oneOf(0, 1, 1, 1, 2) },
   { path: "leaders", share: 0.7, edits: 3, draw: oneOf("Spread", "Together", "Together") },
@@ -219,7 +220,7 @@ export function drawCache(dice: Dice): Spec {
     clusterRef: { name: CLUSTER },
     slots: dice.pick([1, 4]),
     replicas: 3,
-    ...dice.maybe({ consistency: "Consistent" }, 0.3),
+    ...dice.pick<Spec>([{}, { replication: "Asynchronous" }, { consistency: "Consistent" }]),
     quota: { maxBytes: `${CACHE.maxBytes}`, evictionPolicy: dice.pick(["volatile-ttl", ...EVICTION_POLICIES]) },
   };
 }

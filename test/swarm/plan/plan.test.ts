@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { declaredModeOf } from "../../../operator/api/v1alpha1/table/consistency.ts";
 import { CONNECTION_KINDS, listLogins } from "../clients/connection-kinds.ts";
 import { ERRANDS } from "../clients/errands.ts";
 import { MODULE_WORKLOADS } from "../clients/module-workloads.ts";
@@ -8,7 +9,7 @@ import type { Fault } from "../faults/fault.ts";
 import { FAULTS } from "../faults/faults.ts";
 import { parseForced } from "./forced.ts";
 import { describePlan, drawPlan, keepStages, setupsOf } from "./plan.ts";
-import { CLUSTER, isValid, nodeName, tableSettings, valueAt, ZONES } from "./setup.ts";
+import { CLUSTER, isValid, nodeName, specOf, tableSettings, valueAt, ZONES } from "./setup.ts";
 
 const PLANS = Array.from({ length: 100 }, (_, seed) => drawPlan(seed));
 
@@ -76,6 +77,18 @@ test("every seed interrupts a reconfiguration, and any five consecutive seeds ha
     const faults = PLANS.slice(first, first + 5).flatMap(({ steps }) => steps.map(({ fault }) => fault));
     expect(faults).toEqual(expect.arrayContaining(["failing-disk", "stop-all", "accept-loss", "stall-and-kill"]));
   }
+});
+
+test("many steps aim at a synchronous table, and edits lead from each mode to each other one", () => {
+  const steps = PLANS.flatMap((plan) =>
+    plan.steps.map(({ table }, index) =>
+      setupsOf(plan)
+        .slice(index, index + 2)
+        .map((setup) => declaredModeOf(specOf(setup, table))),
+    ),
+  );
+  expect(steps.filter(([before]) => before === "Synchronous").length).toBeGreaterThan(0.4 * steps.length);
+  expect(new Set(steps.map((modes) => modes.join(" to "))).size).toBe(3 * 3);
 });
 
 test("a shortened plan starts with the earlier edits, and has the final checks only if they are among its stages", () => {

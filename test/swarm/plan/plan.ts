@@ -2,7 +2,8 @@
 
 import { isDeepStrictEqual } from "node:util";
 import { present } from "../../../node/base/assert.ts";
-import { canLoseWrites } from "../checks/promises.ts";
+import { declaredModeOf } from "../../../operator/api/v1alpha1/table/consistency.ts";
+import { needsManagedFailover } from "../checks/promises.ts";
 import { BULK_WORKLOADS } from "../clients/bulk-workloads.ts";
 import { CONNECTION_KINDS, type ConnectionKindName } from "../clients/connection-kinds.ts";
 import { ERRANDS, type ErrandName, type ErrandPlace } from "../clients/errands.ts";
@@ -113,12 +114,15 @@ const SEQUENCES_PER_TABLE = 5;
 const STATEFUL_WORKLOADS: readonly WorkloadName[] = ["watch", "half-closed", "queue"];
 /** The probability that a step also edits the manifests, if its fault has `overlapsEdits`. */
 const EDIT_SHARE = 0.5;
-/** The probability that the first table gets the weakest replication (asynchronous) and the second the strongest (consistent). */
+/** The probability that the first table is a replicated one in the default mode or asynchronous, and the second has another mode. */
 const CONTRAST_SHARE = 0.8;
+/** The probability that such a first table has the default mode. */
+const DEFAULT_MODE_SHARE = 0.7;
+const MODE_FIELDS = ["consistency", "replication"];
 /** The probability that a step targets a leader of one of the tables that `Fault.prefers` selects. */
 const AIM_SHARE = 0.85;
-/** The fields whose edits the managers carry out in several phases. `consistency` is repeated to make it more likely. */
-const RECONFIGURATIONS = ["consistency", "consistency", "consistency", "replicas", "leaders", "placement.nodes"];
+/** The fields whose edits the managers carry out in several phases. The mode's fields are repeated to make them more likely. */
+const RECONFIGURATIONS = [...MODE_FIELDS, ...MODE_FIELDS, "replicas", "leaders", "placement.nodes"];
 const ERRAND_SHARE = 0.6;
 const CACHE_SHARE = 0.3;
 const REST_SHARE = 0.25;
@@ -197,6 +201,7 @@ function untilDrawn<T>(what: string, draw: (attempt: number) => T | undefined): 
 
 /**
  * Draws a spec for `table`, or for the cluster, and adds it to the setup. Returns undefined if no attempt gives a valid setup.
+ * @param values fixes fields by their path. An undefined value keeps its field unset.
  */
 function addSpec(
   dice: Dice,
@@ -211,7 +216,7 @@ function addSpec(
       const own = diceOf(path);
       const isDrawn = own.chance(share) || values[path] === ANY;
       const drawn = isDrawn ? draw(own, { name: table ?? CLUSTER, spec, tables }) : undefined;
-      spec = withField(spec, path, values[path] === ANY ? drawn : (values[path] ?? drawn));
+      spec = withField(spec, path, path in values && values[path] !== ANY ? values[path] : drawn);
     }
     const added = withSpec(setup, table, spec);
     if (isValid(added)) return added;
@@ -219,11 +224,19 @@ function addSpec(
   return undefined;
 }
 
+/** Draws the fields that give the first two tables different modes. */
+function drawContrast(dice: Dice): Spec[] {
+  const plain = { consistency: undefined, replication: undefined, minInSyncReplicas: undefined };
+  const [asynchronous, consistent] = [{ ...plain, replication: "Asynchronous" }, { consistency: "Consistent" }];
+  const replicas = dice.pick([2, 2, 3]);
+  if (!dice.chance(DEFAULT_MODE_SHARE)) return [{ ...asynchronous, replicas }, consistent];
+  return [{ ...plain, replicas }, dice.pick<Spec>([asynchronous, consistent, consistent])];
+}
+
 function drawSetup(dice: Dice, forced: Forced): Setup | undefined {
   let setup = addSpec(dice, { cluster: {}, tables: {} }, { values: forced.cluster });
-  const weakest = { consistency: "Asynchronous", minInSyncReplicas: 0, replicas: dice.pick([2, 3, 3]) };
   const hasContrast = Object.keys(forced.table).length === 0 && dice.chance(CONTRAST_SHARE);
-  const values = hasContrast ? [weakest, { consistency: "Consistent" }] : [forced.table];
+  const values = hasContrast ? drawContrast(dice) : [forced.table];
   for (const [index, table] of TABLES.slice(0, dice.between(2, TABLES.length)).entries())
     setup &&= addSpec(dice, setup, { table, values: values[index] ?? {} });
   // A table with approximate counts skips the read before a write only if its keys do not all fit in the cache. Use a small cache
@@ -233,7 +246,7 @@ function drawSetup(dice: Dice, forced: Forced): Setup | undefined {
 }
 
 function drawTarget(dice: Dice, setup: Setup, { name, interrupts }: DrawnFault): Pick<Step, "table" | "role"> {
-  const prefers = interrupts ? canLoseWrites : (FAULTS[name] as Fault).prefers;
+  const prefers = interrupts ? needsManagedFailover : (FAULTS[name] as Fault).prefers;
   const tables = Object.keys(setup.tables);
   const preferred = tables.filter((table) => prefers?.(tableSettings(setup, table)));
   if (preferred.length > 0 && dice.chance(AIM_SHARE)) return { table: dice.pick(preferred), role: "leader" };
@@ -294,7 +307,8 @@ function drawEdit(
     const edit = { ...(table !== undefined && { table }), path, ...(value !== undefined && { value }) };
     if (isDeepStrictEqual(value, valueAt(spec, path)) || !isValid(applyEdit(setup, edit))) continue;
     if (path === "leaders" && spec.consistency === "Consistent") continue;
-    if (path === "consistency" && (value ?? "Asynchronous") === (spec.consistency ?? "Asynchronous")) continue;
+    const editedSpec = specOf(applyEdit(setup, edit), table);
+    if (MODE_FIELDS.includes(path) && declaredModeOf(editedSpec) === declaredModeOf(spec)) continue;
     return edit;
   }
   return undefined;

@@ -4,6 +4,7 @@
 
 import { pikaCluster } from "../../../operator/api/v1alpha1/pika-cluster.ts";
 import { nameOfTable, pikaTable } from "../../../operator/api/v1alpha1/pika-table.ts";
+import { declaredModeOf } from "../../../operator/api/v1alpha1/table/consistency.ts";
 
 export const CLUSTER = "swarm";
 export const ZONES = ["a", "b", "c"] as const;
@@ -49,6 +50,8 @@ export interface TableSettings {
   readonly replicas: number;
   readonly minInSyncReplicas: number;
   readonly isConsistent: boolean;
+  /** Whether the table has in-sync sets. A table that asks for them runs asynchronously while the feature level is held. */
+  readonly isSynchronous: boolean;
   readonly isTogether: boolean;
   readonly isRedirecting: boolean;
   readonly isStandalone: boolean;
@@ -88,8 +91,15 @@ export function specOf(setup: Setup, table: string | undefined): Spec {
   return table === undefined ? setup.cluster : (setup.tables[table] ?? {});
 }
 
+/** The settings that exclude each other. An edit that makes one of them removes the other, as a user would. */
+const RIVAL_MODES: Spec = { consistency: "Consistent", replication: "Asynchronous" };
+
 export function applyEdit(setup: Setup, edit: Edit | undefined): Setup {
-  return edit ? withSpec(setup, edit.table, withField(specOf(setup, edit.table), edit.path, edit.value)) : setup;
+  if (edit === undefined) return setup;
+  const { table, path, value } = edit;
+  const isRival = (field: string, setting: unknown) => field in RIVAL_MODES && RIVAL_MODES[field] === setting;
+  const kept = Object.entries(specOf(setup, table)).filter((entry) => !(isRival(path, value) && isRival(...entry)));
+  return withSpec(setup, table, withField(Object.fromEntries(kept), path, value));
 }
 
 function resource(kind: string, name: string, spec: Spec): object {
@@ -133,6 +143,7 @@ export function tableSettings(setup: Setup, table: string): TableSettings {
     replicas: spec.replicas ?? (isConsistent ? 3 : 2),
     minInSyncReplicas: spec.minInSyncReplicas ?? 0,
     isConsistent,
+    isSynchronous: declaredModeOf(spec) === "Synchronous" && setup.cluster.featureLevel === undefined,
     isTogether: spec.leaders === "Together",
     isRedirecting: spec.clientRouting === "Redirect",
     isStandalone: spec.clientRouting === "Standalone",
