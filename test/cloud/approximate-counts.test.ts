@@ -49,7 +49,13 @@ async function countEntries(location: string): Promise<Record<string, number>> {
 
 test("overwrites read no disk and leave nothing behind, and the counts become exact", async () => {
   const { cluster, cloud } = await startInCloud(MACHINES);
-  await cluster.create({ slots: 16, replicas: 2, leaders: "Together", keyCount: "Approximate" });
+  await cluster.create({
+    slots: 16,
+    replicas: 2,
+    leaders: "Together",
+    keyCount: "Approximate",
+    replication: "Asynchronous",
+  });
   const names = await cluster.byLeads();
   const databaseOf = (name: string) => join(cluster.dataOf(name), "database");
   buildLoad(cluster.directory);

@@ -27,7 +27,7 @@ function threadMsOf(pid: number): number[] {
 
 test("a leader on gp3 reads 150 MB of cold log for 64 slots at most three times, and answers PINGs meanwhile", async () => {
   const { cluster, cloud } = await startInCloud({ nodeCount: 2, volume: "unlimited", link: { delayMs: 1 } });
-  await cluster.create({ slots: 64, replicas: 2 });
+  await cluster.create({ slots: 64, replicas: 2, replication: "Asynchronous" });
   const [leader, follower] = ["node-0", "node-1"];
   await cluster.end("SIGTERM", [follower]);
   const redis = cluster.client(leader);

@@ -1,8 +1,9 @@
 /** Tests what clients and load balancers see when a node is partitioned from the whole cluster, or from one peer. */
 
 import type { Redis } from "ioredis";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
+import { ListWriter } from "../support/clients/list-writers.ts";
 import { DEFAULT_FAILOVER, printFigures, startInCloud } from "../support/cloud/scenario.ts";
 import { MANAGER, type ProcessCluster } from "../support/processes/process-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -85,4 +86,34 @@ test("after 9 s of a cut between two nodes, commands over it fail at once, until
   expect(errors.length).toBeLessThan(KEYS.length);
   expect([beside.errors, health]).toEqual([[], "ok 200 200"]);
   expect(recoveredMs).toBeLessThan(RECONNECT_MS);
+});
+
+test("five cuts of a default table's leader lose no acknowledged write", async () => {
+  const { cluster, cloud } = await startInCloud({ link: { delayMs: 1 } });
+  await cluster.create({ slots: 8, replicas: 2, leaders: "Together" }, DEFAULT_FAILOVER);
+  const names = cluster.nodes.map(({ name }) => name);
+  // The test reaches every node during a cut, so the isolated leader keeps getting writes.
+  const writers = cluster.nodes.map(({ name, host, port }) => new ListWriter({ name, host, port, pauseMs: 2 }));
+  for (const writer of writers) {
+    onTestFinished(() => writer.close());
+    writer.start();
+  }
+  const pausesMs: number[] = [];
+  for (let round = 0; round < 5; round++) {
+    await Promise.all(writers.map((writer) => writer.advanced(500)));
+    const [leader = ""] = await cluster.byLeads();
+    const others = writers.filter((_, index) => names[index] !== leader);
+    for (const writer of others) writer.longestPauseMs = 0;
+    await cloud.cut(leader, [MANAGER, ...names]);
+    await waitFor(async () => (await cluster.leadsOf(leader)) === 0, { timeoutMs: 30_000, what: "a failover" });
+    await Promise.all(others.map((writer) => writer.advanced(500)));
+    pausesMs.push(Math.round(Math.max(...others.map(({ longestPauseMs }) => longestPauseMs))));
+    await cloud.heal();
+    await cluster.whenReady();
+  }
+  await Promise.all(writers.map((writer) => writer.stop()));
+
+  printFigures({ pausesMs, acknowledged: writers.map(({ acknowledgedCount }) => acknowledgedCount) });
+  const faults = await Promise.all(writers.map((writer, index) => writer.faults(cluster.portOf(names[index] ?? ""))));
+  expect(faults.flat()).toEqual([]);
 });

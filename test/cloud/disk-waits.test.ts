@@ -21,7 +21,7 @@ import { eventually } from "../support/wait-for.ts";
 
 const clock = new SystemClock({ keepsAlive: true });
 const NODE = "node-0";
-const TABLE = { slots: 4, replicas: 1, leaders: "Spread" } as const;
+const TABLE = { slots: 4, replicas: 1, leaders: "Spread", replication: "Asynchronous" } as const;
 const NODE_COUNT = 3;
 const LIMIT = { timeout: 400_000 };
 

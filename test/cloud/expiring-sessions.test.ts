@@ -14,7 +14,7 @@ const MEMORY_MIB = 256;
 
 test("expiry keeps up with new sessions on the leader and on the follower", async () => {
   const { cluster, cloud } = await startInCloud({ volume: "gp3", nodeCount: 2, memoryMib: MEMORY_MIB });
-  await cluster.create({ slots: 16, replicas: 2, leaders: "Together" });
+  await cluster.create({ slots: 16, replicas: 2, leaders: "Together", replication: "Asynchronous" });
   const [leader = "", follower = ""] = await cluster.byLeads();
   const nodes = Object.entries({ leader, follower }).map(([role, name]) => ({
     role,

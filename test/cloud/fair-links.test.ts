@@ -39,11 +39,11 @@ test.each([
   async ({ valueBytes, everyTicks, count }) => {
     const { cluster, cloud } = await startInCloud({ link: { delayMs: 1 } });
     const table = { slots: SLOTS, replicas: 3 };
-    await cluster.create({ ...table, leaders: "Together" }, DEFAULT_FAILOVER);
+    await cluster.create({ ...table, leaders: "Together", replication: "Asynchronous" }, DEFAULT_FAILOVER);
     const [leader = ""] = await cluster.byLeads();
     await cluster.putTable("consistent", { ...table, consistency: "Consistent" });
-    await cluster.putTable("waiting", { ...table, minInSyncReplicas: 1 });
-    await cluster.putTable("quiet", table);
+    await cluster.putTable("waiting", table);
+    await cluster.putTable("quiet", { ...table, replication: "Asynchronous" });
     await cluster.whenReady();
     const clientOf = (username: string) => cluster.client(leader, { username, password: "any" });
     const [consistent, waiting, quiet] = [clientOf("consistent"), clientOf("waiting"), clientOf("quiet")];
@@ -67,7 +67,7 @@ test.each([
     ]);
     const sentBytes = cloud.link(leader).counts.sentBytes - sentBefore;
     const linkShare = Number((sentBytes / (1250 * LOAD_MS)).toFixed(2));
-    printFigures({ consistent: tables[0], waiting: tables[1], asynchronous: tables[2], linkShare });
+    printFigures({ consistent: tables[0], synchronous: tables[1], asynchronous: tables[2], linkShare });
     expect(tables.flatMap(({ errors }) => errors)).toEqual([]);
     expect(linkShare).toBeGreaterThan(0.7);
     expect(await readBars()).toEqual(barsBefore);

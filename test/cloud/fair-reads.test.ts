@@ -95,7 +95,8 @@ test("cold reads stay prompt beside 20 pipelines, and the status blames their ta
 
 test("a thread that waits for its syncs reports no CPU load to the manager", { timeout: 400_000 }, async () => {
   const { cluster, cloud } = await startInCloud({ nodeCount: 1, volume: "unlimited" });
-  await cluster.create(TABLE);
+  // Only an asynchronous table's syncs block the command thread.
+  await cluster.create({ ...TABLE, replication: "Asynchronous" });
   await cluster.client(NODE).config("SET", "appendfsync", "always");
   await cloud.volume(NODE).limit("small");
   const readThread = async () => (await cluster.ask((client) => client.nodes()))[0]?.load?.thread;

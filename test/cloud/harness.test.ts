@@ -24,7 +24,7 @@ async function measureMs(work: () => Promise<unknown>): Promise<number> {
 
 test("a cluster feels the limits of its links, volumes and CPU, a cut and a stalled disk", async () => {
   const { cluster, cloud } = await startInCloud({ nodeCount: 2, volume: "gp3", link: { delayMs: 1 }, memoryMib: 512 });
-  await cluster.create({ slots: 1, replicas: 2 });
+  await cluster.create({ slots: 1, replicas: 2, replication: "Asynchronous" });
   const [leader = "", follower = ""] = await cluster.byLeads();
   const redis = cluster.client(leader);
   const replicate = async (sizeBytes: number, timeoutMs = 60_000) => {
@@ -73,7 +73,7 @@ test("a cluster feels the limits of its links, volumes and CPU, a cut and a stal
   expect(millicores).toBeLessThan(100);
   cloud.limitCpu(cluster.member(leader), Infinity);
 
-  await cluster.putTable("synced", { slots: 1, replicas: 1, consistency: "Consistent" });
+  await cluster.putTable("synced", { slots: 1, replicas: 1 });
   await cluster.whenReady();
   const synced = cluster.client(leader, { username: "synced", password: "any" });
   await synced.set("key", "before");

@@ -47,7 +47,7 @@ test.each([
 ])("20 MB are $way in at most 30 round trips", async ({ replicas }) => {
   // Configure the delay before any connection opens. TCP CUBIC would mistake a delay that is added later for congestion.
   const { cluster } = await startInCloud({ nodeCount: 2, link: { delayMs: TRIP_MS / 2 } });
-  await cluster.create({ slots: 16, replicas, leaders: "Together" });
+  await cluster.create({ slots: 16, replicas, leaders: "Together", replication: "Asynchronous" });
   const [leader = "", other = ""] = await cluster.byLeads();
   const trips: Record<string, number> = {};
   for (const shape of SHAPES) {

@@ -57,7 +57,7 @@ test.each(["idle", "busy"])(
 
 test("a saturated link, a long round trip and a starved node are not reported as lossy", async () => {
   const { cluster, cloud } = await startInCloud({ nodeCount: 5, link: { delayMs: 1 } });
-  await cluster.create({ slots: 16, replicas: 3 });
+  await cluster.create({ slots: 16, replicas: 3, replication: "Asynchronous" });
   // With this many connections on such a narrow link, congestion alone makes TCP lose over a tenth of its packets.
   await cloud.link("node-0").limit({ delayMs: 1, megabitsPerSecond: 2 });
   await cloud.link("node-1").limit({ delayMs: 300 });

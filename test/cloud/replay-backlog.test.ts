@@ -59,7 +59,8 @@ async function buildBacklog(table: Partial<TableSpec>) {
 }
 
 test.each<[string, Partial<TableSpec>]>([
-  ["an asynchronous", { leaders: "Together" }],
+  ["a synchronous", { leaders: "Together" }],
+  ["an asynchronous", { leaders: "Together", replication: "Asynchronous" }],
   ["a consistent", { leaders: "Together", consistency: "Consistent" }],
 ])("writes to %s table resume at the follower without a backlog when the leader hangs", async (_, table) => {
   const { cluster, leader, slow, prompt, readMetric } = await buildBacklog(table);

@@ -23,7 +23,7 @@ const PIPELINES: Record<string, (i: number) => Command[]> = {
 
 test("50 pipelined items, a SCAN of a small table and KEYS of a consistent one take at most 10 round trips", async () => {
   const { cluster, cloud } = await startInCloud();
-  await cluster.create({ slots: 64, replicas: 2, leaders: "Spread" });
+  await cluster.create({ slots: 64, replicas: 2, leaders: "Spread", replication: "Asynchronous" });
   await cluster.putTable("consistent", { slots: 32, replicas: 3, leaders: "Spread", consistency: "Consistent" });
   await cluster.whenReady();
   const { host, port } = cluster.member("node-0");

@@ -16,6 +16,7 @@ const clock = new SystemClock({ keepsAlive: true });
 const MOVED_MS = 120_000;
 const PHASE_MS = 120_000;
 const TABLE = { slots: 4, replicas: 3, leaders: "Together" } as const;
+const ASYNCHRONOUS = { replication: "Asynchronous" } as const;
 
 /** Starts three nodes whose data stay out of the page cache. */
 async function startCold(table: Partial<TableSpec>, { volume, fsync }: { volume: VolumeKind; fsync: string }) {
@@ -40,10 +41,12 @@ const writeCold = (redis: Redis) => redis.set(drawColdKey(), randomBytes(COLD_VA
 const writeLarge = (redis: Redis) => redis.set(`large:${drawColdKey().slice(-2)}`, randomBytes(64 * 1024));
 
 test.each<[string, string, string, Partial<TableSpec>]>([
-  ["asynchronous", "everysec", "heavy", {}],
-  ["asynchronous", "everysec", "light", {}],
-  ["asynchronous", "always", "light", {}],
-  ["asynchronous", "no", "heavy", {}],
+  ["synchronous", "everysec", "heavy", {}],
+  ["synchronous", "everysec", "light", {}],
+  ["asynchronous", "everysec", "heavy", ASYNCHRONOUS],
+  ["asynchronous", "everysec", "light", ASYNCHRONOUS],
+  ["asynchronous", "always", "light", ASYNCHRONOUS],
+  ["asynchronous", "no", "heavy", ASYNCHRONOUS],
   ["consistent", "everysec", "light", { consistency: "Consistent" }],
   ["consistent", "no", "heavy", { consistency: "Consistent" }],
 ])("a finding names a degraded volume, and its slots move: %s, fsync %s, %s load", async (_, fsync, load, table) => {

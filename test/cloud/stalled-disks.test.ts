@@ -20,7 +20,8 @@ const RESUMED_MS = 12_000;
 const RETURN_MS = 15_000;
 const TABLE = { slots: 4, replicas: 3 };
 const TABLES: Record<string, Partial<TableSpec>> = {
-  asynchronous: TABLE,
+  synchronous: TABLE,
+  asynchronous: { ...TABLE, replication: "Asynchronous" },
   consistent: { ...TABLE, consistency: "Consistent" },
 };
 /** One key of each slot. */

@@ -32,11 +32,11 @@ const TABLES = ["busy", "quiet"] as const;
 type Table = (typeof TABLES)[number];
 
 /** Starts three nodes, one of which leads all slots of both tables. */
-async function start() {
+async function start(replication: "Synchronous" | "Asynchronous" = "Asynchronous") {
   const { cluster, cloud } = await startInCloud({ link: { delayMs: 1 } });
   await cluster.putCluster(DEFAULT_FAILOVER);
   for (const table of TABLES)
-    await cluster.putTable(table, { slots: 4, replicas: 3, leaders: "Together", users: [LOCAL_USER] });
+    await cluster.putTable(table, { slots: 4, replicas: 3, leaders: "Together", users: [LOCAL_USER], replication });
   await cluster.whenReady();
   const [leader, ...followers] = ["node-0", "node-1", "node-2"] as const;
   for (const name of followers) await relieve(cluster, name);
@@ -86,26 +86,36 @@ class Load {
   }
 }
 
-test("a leader with 10 Mbit/s is cut off: the quiet table fails over, and no table loses more than the window", async () => {
-  const { cluster, cloud, leader, followers } = await start();
-  await cloud.link(leader).limit({ delayMs: 1, megabitsPerSecond: 10 });
-  const load = new Load(cluster, leader);
-  let isOver = false;
-  const running = load.run(() => isOver);
-  await delay(clock, LOAD_MS);
-  await cloud.cut(leader, followers);
-  const cutMs = clock.monotonicMs();
-  await waitFor(async () => (await cluster.leadsOf(leader)) < 8, { timeoutMs: 20_000, what: "a failover" });
-  const failoverMs = Math.round(clock.monotonicMs() - cutMs);
-  isOver = true;
-  await running;
-  const read = (node: string, table: Table) => connect(cluster, node, table).get("count");
-  const quietLostMs = load.measureAgeMs("quiet", await read(followers[0], "quiet"));
-  const keptSlots = await cluster.leadsOf(leader);
-  const busyLostMs = load.measureAgeMs("busy", await read(keptSlots > 0 ? leader : followers[0], "busy"));
-  printFigures({ failoverMs, quietLostMs, busyLostMs, keptSlots });
-  expect(Math.max(quietLostMs, busyLostMs)).toBeLessThanOrEqual(WINDOW_MS);
-});
+test.each([
+  ["Asynchronous", WINDOW_MS],
+  ["Synchronous", 0],
+] as const)(
+  "a leader with 10 Mbit/s is cut off: the quiet table fails over, and %s tables lose at most %i ms",
+  async (replication, mostLostMs) => {
+    const { cluster, cloud, leader, followers } = await start(replication);
+    await cloud.link(leader).limit({ delayMs: 1, megabitsPerSecond: 10 });
+    const load = new Load(cluster, leader);
+    let isOver = false;
+    const running = load.run(() => isOver);
+    await delay(clock, LOAD_MS);
+    const { assignments } = await cluster.ask((client) => client.topology());
+    const replicas = [...assignments.values()].flat().flatMap((slot) => slot.replicas);
+    // A narrow link removes no follower from an in-sync set.
+    expect(new Set(replicas.map(({ isSetMember = false }) => isSetMember))).toEqual(new Set([mostLostMs === 0]));
+    await cloud.cut(leader, followers);
+    const cutMs = clock.monotonicMs();
+    await waitFor(async () => (await cluster.leadsOf(leader)) < 8, { timeoutMs: 20_000, what: "a failover" });
+    const failoverMs = Math.round(clock.monotonicMs() - cutMs);
+    isOver = true;
+    await running;
+    const read = (node: string, table: Table) => connect(cluster, node, table).get("count");
+    const quietLostMs = load.measureAgeMs("quiet", await read(followers[0], "quiet"));
+    const keptSlots = await cluster.leadsOf(leader);
+    const busyLostMs = load.measureAgeMs("busy", await read(keptSlots > 0 ? leader : followers[0], "busy"));
+    printFigures({ failoverMs, quietLostMs, busyLostMs, keptSlots });
+    expect(Math.max(quietLostMs, busyLostMs)).toBeLessThanOrEqual(mostLostMs);
+  },
+);
 
 test.each(["a link of 10 Mbit/s", "a follower with 50m of CPU"])(
   "READONLY and readFrom: Local return nothing older than a second with %s",

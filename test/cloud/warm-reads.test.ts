@@ -28,8 +28,8 @@ const STRINGS = {
   valueBytes: parsePositive("value-bytes", process.env.VALUE_BYTES || "1000"),
 } as const;
 const HASHES = { type: "hash", valueBytes: 5000 } as const;
-const ASYNCHRONOUS = { slots: 16, replicas: 2, leaders: "Together" } as const;
-const CONSISTENT = { ...ASYNCHRONOUS, replicas: 3, consistency: "Consistent" } as const;
+const ASYNCHRONOUS = { slots: 16, replicas: 2, leaders: "Together", replication: "Asynchronous" } as const;
+const CONSISTENT = { slots: 16, replicas: 3, leaders: "Together", consistency: "Consistent" } as const;
 const BEFORE_MS = 3000;
 const AFTER_MS = 8000;
 const TIMEOUT_MS = 1_800_000;

@@ -1,7 +1,7 @@
 /**
  * Tests Kubernetes nodes that are drained, partitioned, or lost temporarily or permanently, while clients write.
  * The status must name the problem and the node, and the cluster must recover. Followers must serve every slot during the outage.
- * An acknowledged write that reached another disk must not be lost.
+ * No acknowledged write may be lost.
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
@@ -103,7 +103,6 @@ describe.runIf(hasCluster())("outages of a machine that runs a Pika node", () =>
     const login = ["--user", "orders", "--pass", "quick-start-only"];
     const orders = Array.from({ length: 400 }, (_, i) => [`order:${i}`, "1"]).flat();
     expect(await shop.namespace.redis("demo", ...login, "mset", ...orders)).toContain("OK");
-    // Losing a disk loses the writes that no follower has yet, so wait until all followers are in sync.
     await healed();
     await shop.stage.cluster.loseNode(node);
     await isUnreachable(node);

@@ -11,7 +11,11 @@ import { readTopologyFile } from "../../node/member/topology-file.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { ROOT } from "../support/processes/program.ts";
 
-const QUICKSTART = join(ROOT, "examples/quickstart.yaml");
+/** The quickstart, with `orders` as an asynchronous table. Its followers can take over only because of their stop records. */
+const MANIFEST = readFileSync(join(ROOT, "examples/quickstart.yaml"), "utf8").replace(
+  "  slots: 16\n",
+  "$&  replication: Asynchronous\n",
+);
 const KEYS = Array.from({ length: 500 }, (_, i) => `key-${i}`);
 const LOGINS = [{}, { username: "orders", password: "quick-start-only" }];
 
@@ -45,7 +49,8 @@ async function findBusiestLeader(): Promise<string> {
 test("if a leader loses its database after a clean shutdown, followers take over at the restart and lose no write", {
   timeout: 240_000,
 }, async () => {
-  expect(await cluster.up(cluster.writeManifest(readFileSync(QUICKSTART, "utf8")))).toMatchObject({ code: 0 });
+  const started = await cluster.up(cluster.writeManifest(MANIFEST));
+  expect(started).toMatchObject({ code: 0, stdout: expect.stringMatching(/table orders: .*asynchronous/) });
   await inEachTable((redis, key) => redis.set(key, key));
   expect(await cluster.down()).toMatchObject({ code: 0 });
   const directory = cluster.dataOf(await findBusiestLeader());
@@ -53,7 +58,7 @@ test("if a leader loses its database after a clean shutdown, followers take over
 
   // Start with the quickstart's own detection time.
   // A longer one would widen the loss window, within which any follower may take over.
-  expect(await cluster.up(QUICKSTART)).toMatchObject({ code: 0 });
+  expect(await cluster.up(cluster.write("cluster.yaml", MANIFEST))).toMatchObject({ code: 0 });
   await cluster.ready();
   expect(await inEachTable((redis, key) => redis.get(key))).toEqual([KEYS, KEYS]);
   expect(readdirSync(directory).filter((name) => name.startsWith("retired-"))).toHaveLength(1);

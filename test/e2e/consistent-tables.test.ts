@@ -1,6 +1,6 @@
 /**
- * Tests consistent tables under `pika up`, next to an asynchronous table.
- * Covers elections without a manager, the loss of a majority, and changes of the consistency mode.
+ * Tests consistent tables under `pika up`, next to a default table.
+ * Covers elections without a manager, the loss of a majority, and changes among the three modes.
  */
 
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -13,7 +13,7 @@ const PATIENT = { timeout: 60_000 };
 const REFUSAL = /^(ERR outcome unknown|TRYAGAIN|CLUSTERDOWN)/;
 let cluster: LocalClusterProcess;
 
-function writeManifest(modeOfDefault: string): string {
+function writeManifest(fieldsOfDefault: string): string {
   const head = "apiVersion: pika.io/v1alpha1, kind";
   const table = (name: string, fields: string) =>
     `{${head}: PikaTable, metadata: {name: ${name}}, spec: {clusterRef: {name: votes}, slots: 4, ${fields}}}`;
@@ -21,14 +21,14 @@ function writeManifest(modeOfDefault: string): string {
     `{${head}: PikaCluster, metadata: {name: votes}, spec: {nodes: {replicas: 3}, failover: {detectionSeconds: ${PAUSED_DETECTION_SECONDS}}}}`,
     table("ledger", "consistency: Consistent, leaders: Together"),
     table("stock", "consistency: Consistent"),
-    table("default", `consistency: ${modeOfDefault}`),
+    table("default", fieldsOfDefault),
   ];
   return cluster.write("cluster.yaml", documents.join("\n---\n"));
 }
 
 beforeAll(async () => {
   cluster = await LocalClusterProcess.create("votes", NODES.length);
-  const { code, stdout, stderr } = await cluster.up(writeManifest("Asynchronous"));
+  const { code, stdout, stderr } = await cluster.up(writeManifest(""));
   expect(code, stderr).toBe(0);
   expect(stdout).toContain("table ledger: 4 slots × 3, consistent");
 });
@@ -57,12 +57,12 @@ async function expectNothingLost(writer: ListWriter, node: number): Promise<void
 }
 
 describe("consistent tables", { timeout: 180_000 }, () => {
-  test("a table can switch to Consistent and back during writes, and loses no write", async () => {
+  test("a table can switch from each mode to each other one during writes, and loses no write", async () => {
     const writer = startWriter(0, "default");
-    for (const [mode, row] of [
-      ["Consistent", /^default .* 4\/4 +3 .* \d+ +consistent$/m],
-      ["Asynchronous", /^default .* 4\/4 +2 .* \d+ +asynchronous$/m],
-    ] as const) {
+    const synchronous = ["", /^default .* 4\/4 +2 .* \d+ +synchronous$/m] as const;
+    const asynchronous = ["replication: Asynchronous", /^default .* 4\/4 +2 .* \d+ +asynchronous$/m] as const;
+    const consistent = ["consistency: Consistent", /^default .* 4\/4 +3 .* \d+ +consistent$/m] as const;
+    for (const [mode, row] of [consistent, asynchronous, synchronous, asynchronous, consistent, synchronous]) {
       await writer.advanced(50);
       expect(await cluster.pika("apply", "-f", writeManifest(mode), "--wait")).toMatchObject({ code: 0, stderr: "" });
       await expect.poll(async () => (await cluster.status()).stdout, PATIENT).toMatch(row);

@@ -1,5 +1,6 @@
 /**
  * Tests the leader changes that an administrator causes: a rolling restart, `pika handover`, and `pika failover` in Manual mode.
+ * It also tests what an asynchronous table loses in such a failover.
  */
 
 import { join } from "node:path";
@@ -8,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { present } from "../../node/base/assert.ts";
 import { notesOf } from "../support/managers/notes.ts";
 import {
+  awaitMode,
   expectServed,
   fillSlots,
   keysLedBy,
@@ -120,6 +122,13 @@ describe("a cluster with failover.mode Manual", { timeout: 180_000 }, () => {
     const callBoth = (redis: Redis) => Promise.all([redis.call("FCALL", "f", 0), redis.evalsha(sha, 0)]);
     expect(await cluster.at(other, callBoth)).toEqual(["called", "run"]);
     await cluster.bringBack(node);
+  });
+});
+
+describe("an asynchronous table with failover.mode Manual", { timeout: 180_000 }, () => {
+  beforeAll(async () => {
+    await cluster.putTable("default", { ...LOADED_TABLE, replication: "Asynchronous" });
+    await awaitMode(cluster, "default", "Asynchronous");
   });
 
   test("writes that a killed leader had not sent to its paused followers are lost, and it saves them all in lost-writes/", async () => {

@@ -2,7 +2,7 @@
  * Flips one bit in each kind of file of a RocksDB node. No client may see a wrong value, and no acknowledged write may be lost.
  */
 
-import { readdirSync, statSync } from "node:fs";
+import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { Redis } from "ioredis";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
@@ -39,7 +39,8 @@ function damage(name: string, folder: string, pattern: RegExp): string {
   const [path] = filesIn(join(cluster.directory, name, folder), pattern).toSorted(
     (left, right) => statSync(right).size - statSync(left).size,
   ) as [string];
-  flipBit(path, statSync(path).size >> 1);
+  // The newest binlog segment can end with zeros, which hold no data.
+  flipBit(path, readFileSync(path).findLastIndex((byte) => byte !== 0) >> 1);
   return path;
 }
 

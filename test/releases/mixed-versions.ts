@@ -5,7 +5,9 @@
 
 import type { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { ListWriter } from "../support/clients/list-writers.ts";
 import {
+  awaitMode,
   expectServed,
   fillSlots,
   keysLedBy,
@@ -27,6 +29,7 @@ const KEYS = Array.from({ length: 200 }, (_, i) => `key ${i}`);
 const LARGE = "x".repeat(3_000_000);
 const NODES = ["old", "new"] as const;
 export const NAMES = ["a", "b", "c"];
+const CACHE_TABLE = { slots: 4, replicas: 2 };
 const HELD_LEVEL = levelOf(NEWEST_RELEASE);
 
 /** Checks that each node forwards to the other: reads, writes, transactions, WATCH, blocking pops and large values. */
@@ -77,7 +80,7 @@ function startHastyManager(cluster: ProcessCluster): Promise<void> {
 
 /** Takes the steps under load. Clients must get no error. */
 async function load(cluster: ProcessCluster, steps: readonly (() => Promise<unknown>)[]): Promise<void> {
-  expect(await underLoad(cluster, steps, { pauseMs: 40, tables: ["default", "consistent"] })).toEqual([]);
+  expect(await underLoad(cluster, steps, { pauseMs: 40, tables: ["default", "consistent", "cache"] })).toEqual([]);
 }
 
 /** The steps that restart the manager and then each node with this program. */
@@ -112,7 +115,7 @@ async function checkLevelledEdits(cluster: ProcessCluster, { isFirst = false } =
 
 /**
  * Upgrades under load while the feature level is pinned, and then rolls back under load. The old release must read everything
- * that the current version wrote. At the end, the cluster runs the current version and its level is no longer pinned.
+ * that the current version wrote. At the end, the cluster runs the current version, and its level is still pinned.
  */
 async function checkRollback(cluster: ProcessCluster, released: string): Promise<void> {
   const readSamples = async () => {
@@ -125,6 +128,7 @@ async function checkRollback(cluster: ProcessCluster, released: string): Promise
   };
   await cluster.putCluster({ featureLevel: HELD_LEVEL });
   await cluster.putTable("consistent", { slots: 4, replicas: 3, consistency: "Consistent" });
+  await cluster.putTable("cache", CACHE_TABLE);
   await cluster.whenReady();
   await cluster.at("a", (redis) => writeFirstPart(redis));
   const withEdits = (restart: () => Promise<unknown>) => () => restart().then(() => checkLevelledEdits(cluster));
@@ -135,14 +139,32 @@ async function checkRollback(cluster: ProcessCluster, released: string): Promise
   expect((await cluster.whenReady()).featureLevel).toBe(HELD_LEVEL);
   await load(cluster, restartsWith(cluster, released).toReversed().map(withEdits));
   expect(await readSamples()).toEqual(written);
-  await cluster.putCluster();
   await cluster.end("SIGTERM");
   await startHastyManager(cluster);
   await cluster.bringBack(...NAMES);
 }
 
+/** Kills the node that leads the most slots, while a client of each node writes. No acknowledged write may be lost. */
+async function checkFailover(cluster: ProcessCluster): Promise<void> {
+  const [node = "", other = ""] = await cluster.byLeads();
+  const start = (name: string) => new ListWriter({ name, port: cluster.portOf(name), tags: SLOT_KEYS });
+  const writers = [start(node), start(other)] as const;
+  for (const writer of writers) {
+    onTestFinished(() => writer.close());
+    writer.start();
+  }
+  await Promise.all(writers.map((writer) => writer.advanced(200)));
+  await cluster.end("SIGKILL", [node]);
+  await writers[0].stop();
+  await writers[1].advanced(200);
+  await writers[1].stop();
+  await expectServed(cluster, other, "upgraded");
+  for (const writer of writers) expect(await writer.faults(cluster.portOf(other))).toEqual([]);
+}
+
 /**
- * Upgrades a cluster of the release under load, waits until its feature level rises, and checks that it survives a killed node.
+ * Upgrades a cluster of the release under load, and lets its feature level rise. Its default table must then become synchronous,
+ * but not a table that has opted out before. Finally the cluster must survive a killed node.
  */
 async function checkUpgrade(released: string): Promise<void> {
   const cluster = new ProcessCluster();
@@ -151,12 +173,16 @@ async function checkUpgrade(released: string): Promise<void> {
   for (const name of NAMES) await cluster.startNode({ name, program: released });
   await cluster.create(LOADED_TABLE);
   await checkRollback(cluster, released);
-  await load(cluster, [() => awaitHighestLevel(cluster)]);
+  await cluster.putTable("cache", { ...CACHE_TABLE, replication: "Asynchronous" });
+  const readModes = async () =>
+    Object.fromEntries((await cluster.ask((client) => client.tables())).map(({ name, mode }) => [name, mode]));
+  expect(await readModes()).toEqual({ default: "Asynchronous", cache: "Asynchronous", consistent: "Consistent" });
+  const rise = () => cluster.putCluster().then(() => awaitHighestLevel(cluster));
+  await load(cluster, [rise, () => awaitMode(cluster, "default", "Synchronous")]);
+  expect(await readModes()).toEqual({ default: "Synchronous", cache: "Asynchronous", consistent: "Consistent" });
   await checkLevelledEdits(cluster);
   await fillSlots(cluster, "upgraded");
-  const [node = "", other = ""] = await cluster.byLeads();
-  await cluster.end("SIGKILL", [node]);
-  await expectServed(cluster, other, "upgraded");
+  await checkFailover(cluster);
 }
 
 const WHAT = "managers and nodes of a release beside today's";

@@ -62,7 +62,7 @@ function writeManifest({ cluster, store, proxies }: Setup): string {
   };
   const tables = {
     default: { slots: 16, replicas: 3 },
-    app: { slots: 8, replicas: 2, redisVersion: "7.4" },
+    app: { slots: 8, replicas: 2, redisVersion: "7.4", replication: "Asynchronous" },
     ledger: { slots: 4, consistency: "Consistent" },
     standby: { replicaOf: { ...archive(proxies[REPLICATOR]), table: "app" } },
   };

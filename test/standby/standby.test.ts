@@ -15,7 +15,7 @@ import { expectSuccess, PATIENCE_MS, Region, type RegionShape } from "./region.t
 /** Every source table is configured to lose no acknowledged write in a failover, so none may be missing after a switchover. */
 const TABLES = {
   together: { prefix: "", shape: { slots: 8, leaders: "Together" }, primary: { consistency: "Consistent" } },
-  spread: { prefix: "{bank}", shape: { slots: 8 }, primary: { minInSyncReplicas: 1, replicas: 3 } },
+  spread: { prefix: "{bank}", shape: { slots: 8 }, primary: { replicas: 2 } },
   ranges: {
     prefix: "bank:",
     shape: { distribution: "Range", splitKeys: ["c", "l", "s"], leaders: "Together" },
@@ -158,7 +158,7 @@ describe.runIf(hasS3Server())("a standby in another cluster", () => {
     const config = { followerLogBytes: "4Mi", segmentBytes: "1Mi" };
     const east = await createRegion("east", { nodeCount: 3, config, detectionSeconds: 5 });
     const west = await createRegion("west", { nodeCount: 2 });
-    east.tables.set("bank", { slots: 4, replicas: 2, leaders: "Together" });
+    east.tables.set("bank", { slots: 4, replicas: 2, leaders: "Together", replication: "Asynchronous" });
     west.tables.set("bank", { leaders: "Together", replicaOf: east.sourceOf("bank") });
     await east.up();
     const [leader, follower] = (await east.holdersOf("bank")) as [string, string];

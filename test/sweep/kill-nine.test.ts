@@ -1,5 +1,5 @@
 /**
- * Kills a node with SIGKILL many times at random moments while several connections write, with fsync `always` and `everysec`.
+ * Kills a node with SIGKILL many times at random moments while several connections write, by default and with `--fsync everysec`.
  * No acknowledged write may be lost, applied twice or applied in part.
  * In a table with approximate counts, no overwritten value may reappear, and the counts must become exact.
  */
@@ -20,15 +20,14 @@ const SEED = seedOr(20_260_101);
 
 const clock = new SystemClock();
 
-for (const fsync of ["always", "everysec"] as const) {
-  test(`fsync ${fsync}: acknowledged writes survive every kill (seed ${SEED})`, {
+for (const flags of [[], ["--fsync", "everysec"]]) {
+  test(`${flags.join(" ") || "by default"}: acknowledged writes survive every kill (seed ${SEED})`, {
     timeout: hangLimitMs(),
   }, async () => {
     const random = new Prng(SEED);
     const cluster = new ProcessCluster();
     onTestFinished(() => cluster.remove());
-    const start = () =>
-      cluster.startAlone({ flags: ["--fsync", fsync, "--standalone-slots", "8", "--cache-bytes", "4Mi"] });
+    const start = () => cluster.startAlone({ flags: [...flags, "--standalone-slots", "8", "--cache-bytes", "4Mi"] });
     const { port } = await start();
     const writers = [0, 1, 2, 3].map((i) => new ListWriter({ name: `c${i}`, port, hasShadows: i > 0 }));
     onTestFinished(() => writers.forEach((writer) => void writer.close()));

@@ -1,7 +1,7 @@
 /**
  * Repeatedly kills random nodes of a cluster with SIGKILL while clients append to lists through all nodes.
  * In the end, every acknowledged append must be present once and in order, and no refused one. All replicas must agree.
- * The one exception is the loss that a failover allows (docs/operations/failover.md): in the table without `minInSyncReplicas`,
+ * The one exception is the loss that a failover allows (docs/operations/failover.md): in the asynchronous table,
  * an acknowledged append may be in a lost-writes file instead.
  */
 
@@ -20,8 +20,8 @@ const SEED = seedOr(20_260_102);
 let cluster: LocalClusterProcess;
 let manifest: string;
 const writers: ListWriter[] = [];
-/** The writers whose table has `minInSyncReplicas`. */
-const guarded = new Set<ListWriter>();
+/** The writers of the asynchronous table. */
+const lossy = new Set<ListWriter>();
 
 const dataDirectories = () => NODES.map((node) => cluster.dataOf(`node-${node}`));
 
@@ -43,6 +43,16 @@ apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata: {name: guarded}
 spec: {clusterRef: {name: survive}, slots: 4, replicas: 3, minInSyncReplicas: 1}
+---
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata: {name: single}
+spec: {clusterRef: {name: survive}, slots: 4, replicas: 1}
+---
+apiVersion: pika.io/v1alpha1
+kind: PikaTable
+metadata: {name: cache}
+spec: {clusterRef: {name: survive}, slots: 4, replicas: 2, replication: Asynchronous}
 `,
   );
   for (const node of NODES) {
@@ -50,14 +60,11 @@ spec: {clusterRef: {name: survive}, slots: 4, replicas: 3, minInSyncReplicas: 1}
     // The other appends large values, so that its lists are stored as B+trees and fill the cache.
     writers.push(new ListWriter({ name: `small${node}`, port: cluster.clientPort(node) }));
     writers.push(new ListWriter({ name: `large${node}`, port: cluster.clientPort(node), padding: "x".repeat(2000) }));
-    const writer = new ListWriter({
-      name: `guarded${node}`,
-      port: cluster.clientPort(node),
-      table: "guarded",
-      pauseMs: 5,
-    });
-    writers.push(writer);
-    guarded.add(writer);
+    for (const table of ["guarded", "single", "cache"]) {
+      const writer = new ListWriter({ name: `${table}${node}`, port: cluster.clientPort(node), table, pauseMs: 5 });
+      writers.push(writer);
+      if (table === "cache") lossy.add(writer);
+    }
   }
 });
 
@@ -103,7 +110,7 @@ test(`acknowledged writes survive when random nodes are killed at random times (
   await cluster.down();
   const { slotCount, differing } = await compareReplicas(dataDirectories());
   expect(differing).toEqual([]);
-  expect(slotCount).toBe(16 + 4);
+  expect(slotCount).toBe(16 + 3 * 4);
 });
 
 test("acknowledged writes survive when all nodes are killed at once", async () => {
@@ -120,6 +127,6 @@ test("acknowledged writes survive when all nodes are killed at once", async () =
 
 async function expectIntact(node: number, setAside: readonly string[][]): Promise<void> {
   for (const writer of writers) {
-    expect(await writer.faults(cluster.clientPort(node), guarded.has(writer) ? [] : setAside)).toEqual([]);
+    expect(await writer.faults(cluster.clientPort(node), lossy.has(writer) ? setAside : [])).toEqual([]);
   }
 }

@@ -17,15 +17,21 @@ const PROGRAMS = ["gcc", "ip", "nft", "nsenter", "setpriv", "losetup", "mkfs.ext
 const FILES = ["/dev/fuse", "/dev/net/tun", "/dev/loop-control", "/usr/include/fuse3"];
 const execute = promisify(execFile);
 
-/** Checks the prerequisites of limited volumes and links. @throws Error that lists everything this machine lacks. */
-export function requireCloudTools(): void {
+/** Returns why this machine cannot limit volumes and links, or "" if it can. */
+export function findCloudLack(): string {
   const lacks = [
     ...(process.getuid?.() === 0 ? [] : ["root"]),
     ...PROGRAMS.filter((name) => spawnSync("sh", ["-c", `command -v ${name}`]).status !== 0),
     ...FILES.filter((path) => !existsSync(path)),
   ];
-  if (lacks.length === 0) return;
-  throw new Error(`limited volumes and links need ${lacks.join(", ")}: run make test-tools as root on Linux`);
+  if (lacks.length === 0) return "";
+  return `limited volumes and links need ${lacks.join(", ")}: run make test-tools as root on Linux`;
+}
+
+/** @throws Error that lists everything this machine lacks for limited volumes and links. */
+export function requireCloudTools(): void {
+  const lack = findCloudLack();
+  if (lack !== "") throw new Error(lack);
 }
 
 /** Runs a program and returns its stdout. @throws Error with its stderr if the exit code is not 0. */

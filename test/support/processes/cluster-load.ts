@@ -1,6 +1,7 @@
 /** Writes to every slot of a ProcessCluster's table `default`, and checks that no write is lost. */
 
 import { expect } from "vitest";
+import type { TableMode } from "../../../node/meta/api/manager-api.ts";
 import { ListWriter } from "../clients/list-writers.ts";
 import { keysOf } from "../clients/slot-keys.ts";
 import { waitFor } from "../wait-for.ts";
@@ -50,6 +51,12 @@ export async function underLoad(
   } finally {
     for (const writer of writers) writer.close();
   }
+}
+
+/** Waits until the table keeps the promise of this mode, and the cluster is ready. */
+export async function awaitMode(cluster: ProcessCluster, table: string, mode: TableMode): Promise<void> {
+  await expect.poll(() => cluster.ask((client) => client.table(table)), { timeout: 60_000 }).toMatchObject({ mode });
+  await cluster.whenReady();
 }
 
 /** Sets a key in every slot, and waits until the followers have all that was written so far. */
