@@ -2,6 +2,7 @@
 
 import fc from "fast-check";
 import { type ClusterId, type NodeId, replicaId, tableId } from "../../node/meta/ids.ts";
+import { type SetMark, withSetMark } from "../../node/meta/topology/in-sync-set.ts";
 import type { LeaseRules } from "../../node/meta/lease-rules.ts";
 import type { ExternalAccess } from "../../node/meta/topology/external-access.ts";
 import type {
@@ -59,6 +60,14 @@ function markedSlotArbitrary(): fc.Arbitrary<SlotAssignment> {
   });
 }
 
+function synchronousSlotArbitrary(): fc.Arbitrary<SlotAssignment> {
+  const mark = fc.oneof(fc.constantFrom<SetMark>("out", "member"), fc.integer({ min: 0, max: 2 ** 42 }));
+  return fc.tuple(markedSlotArbitrary(), fc.array(mark, { maxLength: 4 })).map(([slot, marks]) => ({
+    ...slot,
+    replicas: slot.replicas.map((replica, i) => withSetMark(replica, marks[i] ?? "out")),
+  }));
+}
+
 function leasesArbitrary(): fc.Arbitrary<LeaseRules> {
   const ids = NODE_NUMBERS.map(nodeIdOf);
   const bars = fc.dictionary(fc.constantFrom(...ids), fc.record({ epoch: fc.nat(), isLifted: fc.boolean() }));
@@ -75,14 +84,14 @@ function externalArbitrary(): fc.Arbitrary<ExternalAccess | undefined> {
 
 export function slotsArbitrary(counts = [1, 2, 4, 16, 64]): fc.Arbitrary<readonly SlotAssignment[]> {
   return fc
-    .tuple(fc.constantFrom(...counts), fc.constantFrom(slotArbitrary, markedSlotArbitrary))
+    .tuple(fc.constantFrom(...counts), fc.constantFrom(slotArbitrary, markedSlotArbitrary, synchronousSlotArbitrary))
     .chain(([count, slot]) => fc.array(slot(), { minLength: count, maxLength: count }));
 }
 
 function tableArbitrary(id: number): fc.Arbitrary<[TopologyTable, readonly SlotAssignment[] | undefined]> {
   return fc
-    .tuple(slotsArbitrary(), fc.integer({ min: 1, max: 3 }), fc.boolean(), fc.boolean(), fc.nat(2))
-    .map(([slots, replicas, isPlaced, hasPassword, minInSyncReplicas]) => [
+    .tuple(slotsArbitrary(), fc.integer({ min: 1, max: 3 }), fc.boolean(), fc.boolean(), fc.nat(2), fc.constantFrom(undefined, "joining", "on"))
+    .map(([slots, replicas, isPlaced, hasPassword, minInSyncReplicas, synchrony]) => [
       {
         id: tableId(id),
         name: `t${id}`,
@@ -93,6 +102,7 @@ function tableArbitrary(id: number): fc.Arbitrary<[TopologyTable, readonly SlotA
         hashSeed: "0123456789abcdef",
         passwordHashes: hasPassword ? ["a".repeat(64)] : [],
         ...(minInSyncReplicas > 0 && { minInSyncReplicas }),
+        ...(synchrony && { synchrony }),
       },
       isPlaced ? slots : undefined,
     ]);

@@ -323,8 +323,10 @@ export function chooseSuccessor(
 
 function chooseComplete(slot: SlotAssignment, isMember: (node: NodeId) => boolean, observed: SuccessorView): number {
   const indexOf = ({ id }: Replica) => observed.positionOf(id)?.index ?? 0;
+  // Clients would mistake the loss of a whole slot for deleted keys, so an empty replica needs more proof than its mark.
+  const hadData = slot.replicas.some((replica) => indexOf(replica) > 0);
   const [chosen] = (observed.listComplete?.(slot) ?? listCompleteMembers(slot, observed))
-    .filter(({ node }) => isMember(node))
+    .filter((replica) => isMember(replica.node) && (indexOf(replica) > 0 || !hadData))
     .toSorted((a, b) => unfitnessOf(a.node, observed) - unfitnessOf(b.node, observed) || indexOf(b) - indexOf(a));
   return chosen === undefined ? -1 : slot.replicas.indexOf(chosen);
 }

@@ -29,6 +29,9 @@ export function registerRequest(number: number, over: Partial<RegisterRequest> =
   };
 }
 
+/** The fields of a spec that opts out of the default, synchronous mode. */
+export const ASYNCHRONOUS = { replication: "Asynchronous" } as const;
+
 export function tableSpec(over: Partial<TableSpec> = {}): TableSpec {
   return {
     slots: 64,

@@ -4,7 +4,7 @@
  */
 
 import { present } from "../../../node/base/assert.ts";
-import { REPLICA_IN_SYNC, type ReplicaPosition } from "../../../node/meta/api/manager-api.ts";
+import { REPLICA_IN_SYNC, type ReplicaPosition, type TableSpec } from "../../../node/meta/api/manager-api.ts";
 import { DEFAULT_PLACEMENT } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
@@ -47,7 +47,7 @@ export class PromptNodes {
   }
 
   /** Starts the manager, registers three nodes, and creates the table with two replicas of each slot. */
-  async start(): Promise<void> {
+  async start(table: Partial<TableSpec> = {}): Promise<void> {
     this.#session = await createLoneSession(this.store, {
       clock: this.#clock,
       managerLevels: () => [MAX_FEATURE_LEVEL],
@@ -56,7 +56,7 @@ export class PromptNodes {
     await this.session.load(CLUSTER);
     await this.scale(3);
     while (this.session.state?.settings.leases === undefined) await this.beat();
-    await this.session.putTable("t", { owner: "o", generation: 1, spec: tableSpec({ slots: 16_384, replicas: 2 }) });
+    await this.session.putTable("t", { owner: "o", generation: 1, spec: tableSpec({ slots: 16_384, replicas: 2, ...table }) });
     await this.beat();
   }
 

@@ -133,14 +133,11 @@ function isUnchallenged(slot: SlotAssignment, observed: Observations): boolean {
  * The result is a phrase for the user, such as "each slot has 3 replicas in sync".
  */
 export function findModeBlocker(state: ClusterState, record: TableRecord, observed: Observations): string | undefined {
-  const { id, leaders, synchrony } = record.table;
+  const { id, leaders } = record.table;
   const slots = state.assignments.get(id) ?? [];
   const isJoining = consensusOf(state, id) === undefined;
   const wanted = aimedReplicas(state, record, 1);
   if (isJoining && slots.some((slot) => slot.replicas.length !== wanted || votersOf(slot).length !== wanted))
-    return `each slot has ${wanted} replicas in sync`;
-  // If the leader is lost before the first election, any majority must have its writes.
-  if (isJoining && synchrony !== undefined && slots.some((slot) => slot.replicas.some((one) => !one.isSetMember)))
     return `each slot has ${wanted} replicas in sync`;
   const late = listLate(state, id, observed);
   if (late.length > 0) return `the replicas on ${listNames(late)} are in sync`;
@@ -152,9 +149,12 @@ export function findModeBlocker(state: ClusterState, record: TableRecord, observ
 
 function listLate(state: ClusterState, table: TableId, observed: Observations): string[] {
   const late = new Set<NodeId>();
+  const isSynchronous = state.tables.get(table)?.table.synchrony !== undefined;
   for (const slot of state.assignments.get(table) ?? []) {
+    // All voters must be set members, so that any majority has the writes of a leader that is lost before the first election.
+    const isOut = (voter: Replica) => isSynchronous && slot.consensus === undefined && !voter.isSetMember;
     for (const voter of votersOf(slot))
-      if (!isCurrent(slot, voter, observed) || isBarred(state.settings.leases, voter.node)) late.add(voter.node);
+      if (!isCurrent(slot, voter, observed) || isOut(voter) || isBarred(state.settings.leases, voter.node)) late.add(voter.node);
   }
   return [...late].flatMap((node) => state.nodes.get(node)?.node.name ?? []).sort();
 }

@@ -1,7 +1,8 @@
+import { isMarked } from "../../../../node/meta/topology/in-sync-set.ts";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { replicaId } from "../../../../node/meta/ids.ts";
-import { decodeAssignment, encodeAssignment } from "../../../../node/meta/topology/assignment-codec.ts";
+import { decodeAssignment, encodeAssignment, encodeAssignmentChange } from "../../../../node/meta/topology/assignment-codec.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { nodeIdOf, slotsArbitrary } from "../../../support/topology-arbitrary.ts";
 
@@ -17,6 +18,24 @@ describe("an encoded slot assignment", () => {
     const body = `01000202${"00".repeat(15)}0a${"00".repeat(15)}0b120100020102120301020002`;
     expect(value.subarray(0, -4).toString("hex")).toBe(body);
     expect(decodeAssignment(value, "example")).toEqual(slots);
+  });
+
+  test("matches the documented example of an in-sync set", () => {
+    const replicas = [{ ...replica(1, 10), isSetMember: true } as const, { ...replica(2, 11), awaitedEpoch: 7 }];
+    const slots = [{ term: 1, leader: 0, replicas }];
+    const value = encodeAssignment(slots);
+    const body = `03000102${"00".repeat(15)}0a${"00".repeat(15)}0b120100020101020900`;
+    expect(value.subarray(0, -4).toString("hex")).toBe(body);
+    expect(decodeAssignment(value, "example")).toEqual(slots);
+  });
+
+  test("has version 3 only if a replica has a set mark, because 0.7.0 refuses that version", () => {
+    fc.assert(
+      fc.property(slotsArbitrary(), (slots) => {
+        const hasSet = slots.some(({ replicas }) => replicas.some(isMarked));
+        expect([encodeAssignment(slots)[0] === 3, encodeAssignmentChange(slots, [...slots.keys()])[0] === 3]).toEqual([hasSet, hasSet]);
+      }),
+    );
   });
 
   test("decodes to the original assignment", () => {

@@ -1,5 +1,6 @@
 /** Tests the manager's API replies while slots change their leaders. */
 
+import { ASYNCHRONOUS } from "../../../support/managers/cluster-states.ts";
 import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { NodeReporter, type ReportSources } from "../../../../node/member/node-report.ts";
@@ -38,7 +39,7 @@ test("after a hand-over, the slot counts as under-replicated as soon as its old 
 });
 
 test("a failover is listed as an incident for an hour, with the number of log entries that the new leaders lack", async () => {
-  const play = await ScriptedNodes.start(3, {}, { failover: { mode: "Manual", detectionSeconds: 2 } });
+  const play = await ScriptedNodes.start(3, ASYNCHRONOUS, { failover: { mode: "Manual", detectionSeconds: 2 } });
   play.node(0).index += 2;
   await play.pass(50);
   play.node(0).pulse = "gone";

@@ -14,7 +14,7 @@ import { changeSlots, findSlots, leaderNodeOf } from "../../../../operator/manag
 import { judgeRestart } from "../../../../operator/manager/core/status.ts";
 import { areTogether } from "../../../../operator/manager/core/together.ts";
 import { STEADY_MS } from "../../../../operator/manager/failover/core/leader-spread.ts";
-import { tableSpec } from "../../../support/managers/cluster-states.ts";
+import { ASYNCHRONOUS, tableSpec } from "../../../support/managers/cluster-states.ts";
 import { notesOf } from "../../../support/managers/notes.ts";
 import { nameVoters } from "../../../support/managers/scripted-elections.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
@@ -470,8 +470,8 @@ describe.each(LAYOUTS)("a change of the consistency mode (spec.leaders = %s)", (
     ["returns", (play) => setPulse(play, "running", [0])],
     ["rejoins with an empty disk", (play) => wipe(play, [0])],
     ["is failed over with --accept-data-loss", (play) => failOver(play, 0, ACCEPTED)],
-  ])("waits if a leader dies while its followers are behind, and completes once that leader %s", async (_, resolve) => {
-    const play = await start(3, { leaders, replicas: 3 });
+  ])("waits if an asynchronous leader dies while its followers are behind, and completes once that leader %s", async (_, resolve) => {
+    const play = await start(3, { leaders, replicas: 3, ...ASYNCHRONOUS });
     const [count] = play.leads;
     await declare(play, { ...CONSISTENT, leaders });
     setPulse(play, "gone", [0]);

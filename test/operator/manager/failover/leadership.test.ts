@@ -1,3 +1,4 @@
+import { ASYNCHRONOUS } from "../../../support/managers/cluster-states.ts";
 import { describe, expect, test } from "vitest";
 import { REPLICA_CATCHING_UP, REPLICA_COPYING, REPLICA_ORPHANED } from "../../../../node/meta/api/manager-api.ts";
 import type { LeaseRules } from "../../../../node/meta/lease-rules.ts";
@@ -9,6 +10,8 @@ import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 const EVEN = [6, 5, 5];
 const FAILOVER = "/v1/nodes/demo-nodes-0/failover";
 const HAND_OVER = "/v1/nodes/demo-nodes-0/hand-over";
+/** Below level 8, no slot has an in-sync set, even with `minInSyncReplicas`. The sets have tests of their own. */
+const WITHOUT_SETS = { featureLevel: 7 };
 const notesOf = (play: ScriptedNodes) => play.session.leadership.findings(play.state).map(describeFinding).join("\n");
 const grant = (play: ScriptedNodes, epoch = play.state.epoch) =>
   play.session.leadership.grant(play.state, { ...play.node(0), epoch });
@@ -29,7 +32,7 @@ describe("a failover", () => {
   ])(
     "is not delayed by a follower that is cut off from its leader, if that follower %s",
     async (_, table, meanwhile) => {
-      const play = await ScriptedNodes.start(3, table);
+      const play = await ScriptedNodes.start(3, table, WITHOUT_SETS);
       play.cut(0, 1);
       await meanwhile(play);
       play.node(0).pulse = "gone";
@@ -49,7 +52,7 @@ describe("a failover", () => {
   );
 
   test("does not replace a leader that is cut off from its peers by followers that lack 10 s of its writes", async () => {
-    const play = await ScriptedNodes.start(3);
+    const play = await ScriptedNodes.start(3, ASYNCHRONOUS);
     await writeAlone(play, 10_000);
     for (const peer of [1, 2]) play.cut(0, peer);
     await writeAlone(play, 5000);
@@ -58,7 +61,7 @@ describe("a failover", () => {
   });
 
   test("revokes a killed node's lease, and replaces its leaders only after the lease has expired", async () => {
-    const play = await ScriptedNodes.start(3);
+    const play = await ScriptedNodes.start(3, ASYNCHRONOUS);
     const { epoch } = play.state;
     play.node(0).pulse = "gone";
     await play.pass(600);
@@ -95,7 +98,7 @@ describe("a failover", () => {
     ["the link between two nodes is cut", (play) => play.cut(0, 1)],
     ["all links between nodes are cut", (play) => [0, 1, 2].map((number) => play.cut(number, (number + 1) % 3))],
   ])("does not happen, and the epoch is unchanged, when %s", async (_, arrange) => {
-    const play = await ScriptedNodes.start(3);
+    const play = await ScriptedNodes.start(3, ASYNCHRONOUS);
     const { epoch } = play.state;
     arrange(play);
     await play.pass(20_000);
@@ -160,7 +163,7 @@ describe("a failover", () => {
   ])(
     "replaces a restarting leader unless its log is ahead of its followers' (log index %i, slots kept: %i)",
     async (index, leads) => {
-      const play = await ScriptedNodes.start(3);
+      const play = await ScriptedNodes.start(3, ASYNCHRONOUS);
       play.node(0).index = index;
       await play.restart(0);
       await play.pass(1000);
@@ -202,7 +205,7 @@ describe("a manual failover", () => {
       "last writes",
     ],
   ] as const)("needs --accept-data-loss when %s", async (...[, count, table, arrange, reason]) => {
-    const play = await ScriptedNodes.start(count, table);
+    const play = await ScriptedNodes.start(count, table, WITHOUT_SETS);
     await arrange(play);
     play.node(0).pulse = "gone";
     await play.pass(5000);

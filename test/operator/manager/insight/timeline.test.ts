@@ -26,7 +26,7 @@ test("the events of a node failure are recorded in order, survive a manager elec
   await play.pass(3000);
   const failure = [
     "NodeDown: demo-nodes-1 is down: its peers cannot reach it",
-    "Failover: followers took over 5 slots of table t from demo-nodes-1; they have all that it had reported",
+    "Failover: followers took over 5 slots of table t from demo-nodes-1; no acknowledged write is known to be missing",
   ];
   expect(await readEvents(play)).toEqual(failure);
   expect(await readEvents(play, { table: "t" })).toEqual(failure.slice(1));

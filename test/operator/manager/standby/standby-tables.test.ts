@@ -1,6 +1,6 @@
 /** Tests a standby table's life cycle in the manager: the API, the metadata store, and the topology that nodes receive. */
 
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { describeTableRow } from "../../../../console/server/core/table-rows.ts";
 import { present } from "../../../../node/base/assert.ts";
 import { Metrics } from "../../../../node/base/metrics.ts";
@@ -179,9 +179,16 @@ test("a promotion makes a standby writable and starts archiving it in the same e
   const cluster = await Standby.following();
   await cluster.put({ promote: {} });
   const { epoch } = cluster.play.state;
+  const publish = vi.spyOn(cluster.play.session.feed, "publish");
   const reply = await cluster.notify({ promoted: { reachedMs: 7000, shortfall: SHORTFALL } });
   const promoted = { state: "Promoted", reachedMs: 7000, promotedMs: cluster.nowMs, shortfall: SHORTFALL };
-  expect(reply).toMatchObject({ epoch: epoch + 1, isPromoted: true });
+  // The second epoch marks the followers of the table, which is now synchronous.
+  expect(reply).toMatchObject({ epoch: epoch + 2, isPromoted: true });
+  expect(publish.mock.calls[0]?.[0].tables.get(cluster.sent("s").id)).toMatchObject({
+    isPromoted: true,
+    isArchived: true,
+    synchrony: "on",
+  });
   expect(cluster.reasons).toEqual(["PromotionIncomplete"]);
   expect(cluster.play.session.insight.timeline.list()?.[0]?.text).toContain(
     "was promoted at its source's moment 1970-01-01T00:00:07Z",

@@ -110,7 +110,7 @@ describe("transactions between two states", () => {
     let state = clusterWith(["", "", ""]);
     for (let i = 0; i < 150; i++) state = withTable(state, `t${i}`, { slots: 4, replicas: 3 });
     const { counts } = replay([state, planState(state, planContext())]);
-    expect(counts).toEqual([2, 2]);
+    expect(counts).toEqual([2, 3]);
   });
 
   test("a large change is split so that each transaction stays below MAX_TRANSACTION_BYTES", () => {

@@ -1,14 +1,21 @@
-/** Tests a cluster that has restarted without node 0. No follower has been in sync with node 0 since the follower started. */
+/**
+ * Tests a cluster that has restarted without node 0. No follower has been in sync with node 0 since the follower started.
+ * The level is held, so its slots have in-sync sets only where a test marks them.
+ */
 
+import type { SlotAssignment } from "../../../../../node/meta/topology/topology.ts";
+import { markReplicas, withOnlyMember } from "../../../../../operator/manager/in-sync/core/set-marks.ts";
 import { describe, expect, test } from "vitest";
 import { REPLICA_CATCHING_UP, type TableSpec } from "../../../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../../../node/meta/ids.ts";
 import type { StandbyState } from "../../../../../node/meta/tables/standby.ts";
 import { type ClusterState, toTopology } from "../../../../../operator/manager/core/cluster-state.ts";
+import { MIN_FEATURE_LEVEL } from "../../../../../node/meta/protocol-version.ts";
+import { withLevel } from "../../../../../operator/manager/core/feature-level.ts";
 import { planState } from "../../../../../operator/manager/core/plan.ts";
 import { raiseTerms, recordStart } from "../../../../../operator/manager/core/registration.ts";
-import { findSlots } from "../../../../../operator/manager/core/slot-changes.ts";
-import { judgeCover } from "../../../../../operator/manager/failover/core/complete-followers.ts";
+import { changeSlots, findSlots } from "../../../../../operator/manager/core/slot-changes.ts";
+import { findCompleteInSet, judgeCover } from "../../../../../operator/manager/failover/core/complete-followers.ts";
 import { explainBlocker } from "../../../../../operator/manager/failover/core/failover.ts";
 import { type NodeReport, planLeases } from "../../../../../operator/manager/failover/core/leases.ts";
 import type { LossView } from "../../../../../operator/manager/failover/core/loss-window.ts";
@@ -18,7 +25,7 @@ import { clusterWith, planContext, registerRequest, withTable } from "../../../.
 import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 
 const ABSENT = nodeIdOf(0);
-const SYNCHRONOUS = { replicas: 3, minInSyncReplicas: 1 };
+const MIN_IN_SYNC = { replicas: 3, minInSyncReplicas: 1 };
 const NEXT_START = registerRequest(0, { startId: "6".repeat(32) });
 
 interface Scene {
@@ -32,7 +39,7 @@ interface Scene {
 }
 
 function setUp({ table, evidence, suspect, down, isSettled = true, change = (state) => state }: Scene) {
-  const leased = planLeases(clusterWith(["", "", ""]), { reportOf: () => undefined } as never);
+  const leased = planLeases(withLevel(clusterWith(["", "", ""]), MIN_FEATURE_LEVEL), { reportOf: () => undefined } as never);
   const state = change(planState(withTable(leased, "t", { slots: 6, replicas: 2, ...table }), planContext()));
   const slots = findSlots(state, () => true).map(({ slot }) => slot);
   const isAlive = (node: NodeId) => node !== ABSENT && node !== nodeIdOf(down ?? 0);
@@ -94,7 +101,7 @@ function restoreFromBeforeRestart(state: ClusterState): ClusterState {
 }
 
 test("a leader that is cut off from its peers is replaced by lagging followers that have every acknowledged write", () => {
-  const { state, view } = setUp({ evidence: "intact", table: SYNCHRONOUS });
+  const { state, view } = setUp({ evidence: "intact", table: MIN_IN_SYNC });
   const explain = (isCutOff: boolean) =>
     explainBlocker(
       state,
@@ -113,7 +120,7 @@ describe("a leader that does not return", () => {
     ],
     [
       "enough followers of a table with minInSyncReplicas report intact logs",
-      { evidence: "intact", table: SYNCHRONOUS },
+      { evidence: "intact", table: MIN_IN_SYNC },
     ],
   ])("is replaced if %s", (_, scene) => {
     const { state, view } = setUp(scene);
@@ -136,9 +143,9 @@ describe("a leader that does not return", () => {
       "the followers' logs are intact, but the table has no minInSyncReplicas",
       { evidence: "intact", table: { replicas: 3 } },
     ],
-    ["a follower that reports an intact log is suspect", { evidence: "intact", table: SYNCHRONOUS, suspect: 1 }],
-    ["a follower with a stop record is suspect", { evidence: "record", table: SYNCHRONOUS, suspect: 1 }],
-    ["the followers do not report intact logs", { table: SYNCHRONOUS }],
+    ["a follower that reports an intact log is suspect", { evidence: "intact", table: MIN_IN_SYNC, suspect: 1 }],
+    ["a follower with a stop record is suspect", { evidence: "record", table: MIN_IN_SYNC, suspect: 1 }],
+    ["the followers do not report intact logs", { table: MIN_IN_SYNC }],
   ])("keeps its slots and its data if %s", (_, scene) => {
     const { state, view } = setUp(scene);
     const remedy = "pika failover demo-nodes-0 --accept-data-loss";
@@ -177,4 +184,33 @@ test.each<[Scene, string]>([
   [{ table: { replicas: 1 } }, "restart it with an empty one, and run `pika accept-loss t`"],
 ])("the refusal to replace a damaged node includes the remedy: %j", (scene, remedy) => {
   expect(refusalOf(scene)).toContain(remedy);
+});
+
+describe("a follower outside the in-sync set", () => {
+  const change = (state: ClusterState) =>
+    changeSlots(state, findSlots(state, () => true), ({ slot }) => withOnlyMember(slot, slot.replicas[slot.leader]?.id));
+
+  test.each<[string, Scene, boolean]>([
+    ["a stop record", { evidence: "record" }, true],
+    ["a stop record and a suspect log", { evidence: "record", table: { leaders: "Together" }, suspect: 1 }, false],
+    ["a stop record of an earlier process", { evidence: "record", change: (state) => recordStart(state, NEXT_START) }, false],
+    ["a log that it reports as intact", { evidence: "intact", table: MIN_IN_SYNC }, false],
+  ])("takes over, also after a retirement, only by a valid stop record: it has %s", (_, scene, takesOver) => {
+    const { state, view } = setUp({ ...scene, change: (placed) => change(scene.change?.(placed) ?? placed) });
+    expect(explainBlocker(state, { node: ABSENT }, view) === undefined).toBe(takesOver);
+    const retired = recordStart(state, registerRequest(9, { name: "demo-nodes-0" }));
+    const leaderless = planState(retired, planContext({ isFenced: () => false }));
+    const listComplete = (slot: SlotAssignment) => findCompleteInSet(leaderless, slot, view);
+    const slots = findSlots(planState(leaderless, planContext({ listComplete })), () => true);
+    expect(slots.every(({ slot }) => slot.replicas[slot.leader]?.isSetMember)).toBe(takesOver);
+  });
+});
+
+test("no set member takes over while a live node has a topology that the metadata lacks", () => {
+  const { state, view } = setUp({
+    change: (placed) => changeSlots(placed, findSlots(placed, () => true), ({ slot }) => markReplicas(slot, () => "member")),
+  });
+  expect(explainBlocker(state, { node: ABSENT }, view)).toBeUndefined();
+  const restored = { ...state, epoch: state.epoch - 1 };
+  expect(explainBlocker(restored, { node: ABSENT }, { ...view })?.text).toContain("last writes");
 });

@@ -5,7 +5,7 @@ import type { ClusterState, ObservedPosition } from "../../../../../operator/man
 import { planState } from "../../../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../../../operator/manager/core/registration.ts";
 import { acceptLoss, isLost } from "../../../../../operator/manager/failover/core/lost-slots.ts";
-import { clusterWith, planContext, registerRequest, withTable } from "../../../../support/managers/cluster-states.ts";
+import { ASYNCHRONOUS, clusterWith, planContext, registerRequest, withTable } from "../../../../support/managers/cluster-states.ts";
 import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 
 const at = (index: number, term = 1): ObservedPosition => ({ term, index, state: REPLICA_CATCHING_UP });
@@ -14,7 +14,7 @@ const leaderOf = (state: ClusterState) => slotOf(state).replicas[slotOf(state).l
 
 /** Builds a slot whose replica on node i has `positions[i]`. Node 0 was the leader, and has returned with an empty disk. */
 function afterLoss(positions: readonly (ObservedPosition | undefined)[], down: readonly number[] = []) {
-  const spec = { slots: 1, replicas: positions.length };
+  const spec = { slots: 1, replicas: positions.length, ...ASYNCHRONOUS };
   const placed = planState(withTable(clusterWith(["", "", ""]), "t", spec), planContext());
   const observed = planContext({ dead: [0, ...down].map(nodeIdOf), positionOf: (id) => positions[id - 1] });
   const state = planState(recordStart(placed, registerRequest(0, { nodeId: nodeIdOf(9) })), observed);

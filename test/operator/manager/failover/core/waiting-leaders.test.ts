@@ -7,12 +7,12 @@ import { explainWaitingLeaders } from "../../../../../operator/manager/failover/
 import { ScriptedNodes } from "../../../../support/managers/scripted-nodes.ts";
 
 /**
- * Sets up a cluster in which node 0 is dead and node 1 has just restarted. Returns the cluster and two views of it.
+ * Sets up a cluster without in-sync sets, in which node 0 is dead and node 1 has just restarted. Returns the cluster and two views of it.
  * In the second view, node 1's replicas are suspect, as after a power cut.
  */
 async function restartBesideDeath(): Promise<[ScriptedNodes, LossView, LossView]> {
   const failover = { mode: "Manual", detectionSeconds: 2 } as const;
-  const play = await ScriptedNodes.start(3, { replicas: 3, minInSyncReplicas: 1 }, { failover });
+  const play = await ScriptedNodes.start(3, { replicas: 3, minInSyncReplicas: 1 }, { failover, featureLevel: 7 });
   play.node(0).pulse = "gone";
   await play.restart(1);
   await play.pass(3000);
