@@ -160,7 +160,8 @@ class Model {
     const retirementStep = this.#random.nextBelow(3 * STEPS);
     let urn: Action[] = [];
     for (let step = 0; step < STEPS && this.violation === undefined; step++) {
-      if (step % 40 === 0) urn = actions.flatMap(([weight, act]) => new Array(weight * this.#pick([0, 1, 1, 2])).fill(act));
+      if (step % 40 === 0)
+        urn = actions.flatMap(([weight, act]) => new Array(weight * this.#pick([0, 1, 1, 2])).fill(act));
       // Most actions are a leader's, which need not be the one that the manager names.
       const node = this.#pick(this.#isOneIn(2) ? this.#nodes : this.#nodes.slice(this.#topology.leader).slice(0, 1));
       if (step === retirementStep) this.#retire(node);
@@ -294,7 +295,11 @@ class Model {
   }
 
   #standingOf({ role, isSuspect, term, log }: Node): Standing {
-    return { kind: role?.kind === "leader" ? "leading" : isSuspect ? "suspect" : "standing", term, last: positionOf(log) };
+    return {
+      kind: role?.kind === "leader" ? "leading" : isSuspect ? "suspect" : "standing",
+      term,
+      last: positionOf(log),
+    };
   }
 
   #decide(node: Node, { term, standings }: Candidacy, needsAll: boolean) {
@@ -312,7 +317,8 @@ class Model {
   }
 
   #campaign(node: Node, candidacy: Candidacy, other: Node): void {
-    if (other !== node && !other.isRetired && this.#isOneIn(2)) candidacy.standings.set(other.id, this.#standingOf(other));
+    if (other !== node && !other.isRetired && this.#isOneIn(2))
+      candidacy.standings.set(other.id, this.#standingOf(other));
     const step = this.#decide(node, candidacy, false);
     if (step.kind === "lead") this.#lead(node, candidacy.term);
     else if (step.kind === "yield") Object.assign(node, { term: Math.max(node.term, candidacy.term), role: undefined });
@@ -351,7 +357,9 @@ class Model {
     const differing = to.log.findIndex((entry, index) => entry !== from.log[index]);
     const common = differing < 0 ? to.log.length : differing;
     if (differing >= 0 || (count > 0 && common < from.log.length))
-      this.trace.push(`${to.id} keeps ${common} entries, and has ${Math.min(common + count, from.log.length)} of ${from.id}`);
+      this.trace.push(
+        `${to.id} keeps ${common} entries, and has ${Math.min(common + count, from.log.length)} of ${from.id}`,
+      );
     to.log = from.log.slice(0, common + count);
     to.syncedLength = Math.min(to.syncedLength, common);
   }
@@ -370,7 +378,9 @@ class Model {
       if (this.#bug === "stop-waiting-at-request" && askedToDrop.has(id)) return false;
       return mark === "member" || this.#bug !== "ignore-awaited";
     };
-    const acknowledged = node.topology.marks.flatMap((mark, id) => (isWaitedFor(mark, id) ? (lengths.get(id) ?? 0) : []));
+    const acknowledged = node.topology.marks.flatMap((mark, id) =>
+      isWaitedFor(mark, id) ? (lengths.get(id) ?? 0) : [],
+    );
     return Math.min(this.#bug === "show-before-sync" ? node.log.length : node.syncedLength, ...acknowledged);
   }
 

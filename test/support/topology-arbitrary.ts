@@ -2,9 +2,9 @@
 
 import fc from "fast-check";
 import { type ClusterId, type NodeId, replicaId, tableId } from "../../node/meta/ids.ts";
-import { type SetMark, withSetMark } from "../../node/meta/topology/in-sync-set.ts";
 import type { LeaseRules } from "../../node/meta/lease-rules.ts";
 import type { ExternalAccess } from "../../node/meta/topology/external-access.ts";
+import { type SetMark, withSetMark } from "../../node/meta/topology/in-sync-set.ts";
 import type {
   Replica,
   SlotAssignment,
@@ -90,7 +90,14 @@ export function slotsArbitrary(counts = [1, 2, 4, 16, 64]): fc.Arbitrary<readonl
 
 function tableArbitrary(id: number): fc.Arbitrary<[TopologyTable, readonly SlotAssignment[] | undefined]> {
   return fc
-    .tuple(slotsArbitrary(), fc.integer({ min: 1, max: 3 }), fc.boolean(), fc.boolean(), fc.nat(2), fc.constantFrom(undefined, "joining", "on"))
+    .tuple(
+      slotsArbitrary(),
+      fc.integer({ min: 1, max: 3 }),
+      fc.boolean(),
+      fc.boolean(),
+      fc.nat(2),
+      fc.constantFrom(undefined, "joining", "on"),
+    )
     .map(([slots, replicas, isPlaced, hasPassword, minInSyncReplicas, synchrony]) => [
       {
         id: tableId(id),

@@ -146,7 +146,9 @@ export class Incidents {
 }
 
 function describeLoss(missingEntries: number): string {
-  return missingEntries > 0 ? `they lack at least ${missingEntries} log entries` : "no acknowledged write is known to be missing";
+  return missingEntries > 0
+    ? `they lack at least ${missingEntries} log entries`
+    : "no acknowledged write is known to be missing";
 }
 
 function burstOf(table: string, slots: number, name = ""): Pick<EventStep, "tables" | "counts" | "joins"> {

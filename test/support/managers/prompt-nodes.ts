@@ -56,7 +56,11 @@ export class PromptNodes {
     await this.session.load(CLUSTER);
     await this.scale(3);
     while (this.session.state?.settings.leases === undefined) await this.beat();
-    await this.session.putTable("t", { owner: "o", generation: 1, spec: tableSpec({ slots: 16_384, replicas: 2, ...table }) });
+    await this.session.putTable("t", {
+      owner: "o",
+      generation: 1,
+      spec: tableSpec({ slots: 16_384, replicas: 2, ...table }),
+    });
     await this.beat();
   }
 

@@ -154,7 +154,8 @@ function listLate(state: ClusterState, table: TableId, observed: Observations): 
     // All voters must be set members, so that any majority has the writes of a leader that is lost before the first election.
     const isOut = (voter: Replica) => isSynchronous && slot.consensus === undefined && !voter.isSetMember;
     for (const voter of votersOf(slot))
-      if (!isCurrent(slot, voter, observed) || isOut(voter) || isBarred(state.settings.leases, voter.node)) late.add(voter.node);
+      if (!isCurrent(slot, voter, observed) || isOut(voter) || isBarred(state.settings.leases, voter.node))
+        late.add(voter.node);
   }
   return [...late].flatMap((node) => state.nodes.get(node)?.node.name ?? []).sort();
 }

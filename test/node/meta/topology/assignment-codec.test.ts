@@ -1,8 +1,12 @@
-import { isMarked } from "../../../../node/meta/topology/in-sync-set.ts";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { replicaId } from "../../../../node/meta/ids.ts";
-import { decodeAssignment, encodeAssignment, encodeAssignmentChange } from "../../../../node/meta/topology/assignment-codec.ts";
+import {
+  decodeAssignment,
+  encodeAssignment,
+  encodeAssignmentChange,
+} from "../../../../node/meta/topology/assignment-codec.ts";
+import { isMarked } from "../../../../node/meta/topology/in-sync-set.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { nodeIdOf, slotsArbitrary } from "../../../support/topology-arbitrary.ts";
 
@@ -33,7 +37,10 @@ describe("an encoded slot assignment", () => {
     fc.assert(
       fc.property(slotsArbitrary(), (slots) => {
         const hasSet = slots.some(({ replicas }) => replicas.some(isMarked));
-        expect([encodeAssignment(slots)[0] === 3, encodeAssignmentChange(slots, [...slots.keys()])[0] === 3]).toEqual([hasSet, hasSet]);
+        expect([encodeAssignment(slots)[0] === 3, encodeAssignmentChange(slots, [...slots.keys()])[0] === 3]).toEqual([
+          hasSet,
+          hasSet,
+        ]);
       }),
     );
   });

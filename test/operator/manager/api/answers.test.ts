@@ -1,11 +1,11 @@
 /** Tests the manager's API replies while slots change their leaders. */
 
-import { ASYNCHRONOUS } from "../../../support/managers/cluster-states.ts";
 import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { NodeReporter, type ReportSources } from "../../../../node/member/node-report.ts";
 import { REPLICA_CATCHING_UP, statusReplySchema, type TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { answerRestartSafety, answerStatus, answerTable } from "../../../../operator/manager/api/answers.ts";
+import { ASYNCHRONOUS } from "../../../support/managers/cluster-states.ts";
 import { notesOf } from "../../../support/managers/notes.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 

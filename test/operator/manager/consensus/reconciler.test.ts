@@ -470,20 +470,23 @@ describe.each(LAYOUTS)("a change of the consistency mode (spec.leaders = %s)", (
     ["returns", (play) => setPulse(play, "running", [0])],
     ["rejoins with an empty disk", (play) => wipe(play, [0])],
     ["is failed over with --accept-data-loss", (play) => failOver(play, 0, ACCEPTED)],
-  ])("waits if an asynchronous leader dies while its followers are behind, and completes once that leader %s", async (_, resolve) => {
-    const play = await start(3, { leaders, replicas: 3, ...ASYNCHRONOUS });
-    const [count] = play.leads;
-    await declare(play, { ...CONSISTENT, leaders });
-    setPulse(play, "gone", [0]);
-    for (const number of [1, 2]) play.node(number).followerState = REPLICA_CATCHING_UP;
-    await play.pass(5000);
-    expect([marksOf(play), play.leads[0], play.isBarred(0)]).toEqual([["joining"], count, false]);
-    const findings = tableOf(play).findings.filter(({ reason }) => rowOf(reason)?.about === "table");
-    expect(notesOf({ findings })[0]).toContain("waits for their former leader (demo-nodes-0)");
-    await resolve(play);
-    await play.pass(3000);
-    expect([marksOf(play), tableOf(play).slots.withLeader]).toEqual([["on"], 16]);
-  });
+  ])(
+    "waits if an asynchronous leader dies while its followers are behind, and completes once that leader %s",
+    async (_, resolve) => {
+      const play = await start(3, { leaders, replicas: 3, ...ASYNCHRONOUS });
+      const [count] = play.leads;
+      await declare(play, { ...CONSISTENT, leaders });
+      setPulse(play, "gone", [0]);
+      for (const number of [1, 2]) play.node(number).followerState = REPLICA_CATCHING_UP;
+      await play.pass(5000);
+      expect([marksOf(play), play.leads[0], play.isBarred(0)]).toEqual([["joining"], count, false]);
+      const findings = tableOf(play).findings.filter(({ reason }) => rowOf(reason)?.about === "table");
+      expect(notesOf({ findings })[0]).toContain("waits for their former leader (demo-nodes-0)");
+      await resolve(play);
+      await play.pass(3000);
+      expect([marksOf(play), tableOf(play).slots.withLeader]).toEqual([["on"], 16]);
+    },
+  );
 
   test.each<[string, (play: ScriptedNodes) => unknown, number]>([
     ["a voter goes down", (play) => setPulse(play, "gone", [2]), 1000],

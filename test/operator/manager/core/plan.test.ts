@@ -8,7 +8,13 @@ import { putCluster } from "../../../../operator/manager/core/desired-state.ts";
 import { PLACEMENT_WAIT_MS, placementBlocker, planState } from "../../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../../operator/manager/core/registration.ts";
 import { drainNode } from "../../../../operator/manager/moves/core/node-steps.ts";
-import { ASYNCHRONOUS, clusterWith, planContext, registerRequest, withTable } from "../../../support/managers/cluster-states.ts";
+import {
+  ASYNCHRONOUS,
+  clusterWith,
+  planContext,
+  registerRequest,
+  withTable,
+} from "../../../support/managers/cluster-states.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
 const slotsOf = (state: ClusterState): readonly SlotAssignment[] => [...state.assignments.values()].flat();
@@ -94,7 +100,10 @@ describe("planning", () => {
   });
 
   test("gives a lost leader's asynchronous slots to the most advanced follower, once every node has reported its position", () => {
-    const state = planState(withTable(clusterWith(["", "", ""]), "t", { slots: 4, replicas: 3, ...ASYNCHRONOUS }), planContext());
+    const state = planState(
+      withTable(clusterWith(["", "", ""]), "t", { slots: 4, replicas: 3, ...ASYNCHRONOUS }),
+      planContext(),
+    );
     const lost = replaceNode(state, 0, 10);
     const led = slotsOf(state).filter(({ replicas, leader }) => replicas[leader]?.node === nodeIdOf(0));
     const leaderless = (plan: ClusterState) => slotsOf(plan).filter(({ leader }) => leader === -1).length;

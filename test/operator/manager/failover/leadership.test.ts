@@ -1,10 +1,10 @@
-import { ASYNCHRONOUS } from "../../../support/managers/cluster-states.ts";
 import { describe, expect, test } from "vitest";
 import { REPLICA_CATCHING_UP, REPLICA_COPYING, REPLICA_ORPHANED } from "../../../../node/meta/api/manager-api.ts";
 import type { LeaseRules } from "../../../../node/meta/lease-rules.ts";
 import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
 import { explainBlocker } from "../../../../operator/manager/failover/core/failover.ts";
 import { STEADY_MS } from "../../../../operator/manager/failover/core/leader-spread.ts";
+import { ASYNCHRONOUS } from "../../../support/managers/cluster-states.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const EVEN = [6, 5, 5];

@@ -39,7 +39,11 @@ function declare(play: ScriptedNodes, table: Partial<TableSpec>) {
 }
 
 /** Node 0's request to drop its followers on a node, or without a reason to join them. */
-function requestOf(play: ScriptedNodes, number: number, reason?: DropReason): SetChanges & { nodeId: string; startId: string } {
+function requestOf(
+  play: ScriptedNodes,
+  number: number,
+  reason?: DropReason,
+): SetChanges & { nodeId: string; startId: string } {
   const { nodeId, startId } = play.node(0);
   const request = { nodeId, startId, drops: [], joins: [] } as ReturnType<typeof requestOf>;
   for (const { table, index, slot } of findSlots(play.state, () => true)) {
@@ -84,17 +88,24 @@ describe("a table's mode", () => {
     expect(recordOf(play).table.synchrony).toBe(mode === "Synchronous" ? "on" : undefined);
   });
 
-  test.each([{ consistency: "Consistent" }, { minInSyncReplicas: 1 }] as const)("cannot be Asynchronous beside %j", async (other) => {
-    const { body } = await declare(await start(3), { ...ASYNCHRONOUS, ...other });
-    expect(body).toMatchObject({ error: { code: "BadRequest", path: "spec.replication" } });
-  });
+  test.each([{ consistency: "Consistent" }, { minInSyncReplicas: 1 }] as const)(
+    "cannot be Asynchronous beside %j",
+    async (other) => {
+      const { body } = await declare(await start(3), { ...ASYNCHRONOUS, ...other });
+      expect(body).toMatchObject({ error: { code: "BadRequest", path: "spec.replication" } });
+    },
+  );
 
   test("becomes synchronous when the followers have joined, in a term that leaps, and an event says so", async () => {
     const play = await start(2, ASYNCHRONOUS);
     play.node(0).changesSets = false;
     await declare(play, {});
     await play.pass(2000);
-    expect([modeOf(play), marksOf(play), termOf(play)]).toEqual([{ mode: "Asynchronous", nextMode: "Synchronous" }, "out awaited", 1]);
+    expect([modeOf(play), marksOf(play), termOf(play)]).toEqual([
+      { mode: "Asynchronous", nextMode: "Synchronous" },
+      "out awaited",
+      1,
+    ]);
     play.node(0).changesSets = true;
     await play.pass(1000);
     expect([modeOf(play), marksOf(play)]).toEqual([{ mode: "Synchronous" }, "member member"]);
@@ -119,18 +130,23 @@ describe("a table's mode", () => {
   test.each([
     [undefined, "member member"],
     [REPLICA_CATCHING_UP, "member out"],
-  ])("is synchronous from the epoch that ends a restore, and has members soon (followers in state %s)", async (state, marks) => {
-    const play = await start(2);
-    const { id } = recordOf(play).table;
-    await play.session.change((current) => withRestoreStep(current, id, beginRestore));
-    expect([modeOf(play), marksOf(play)]).toEqual([{ mode: "Asynchronous" }, "out out"]);
-    play.node(1).followerState = state;
-    await play.pass(100);
-    await play.session.change((current) => withRestoreStep(current, id, (record) => endRestore(record, undefined, 0)));
-    expect(recordOf(play).table.synchrony).toBe("on");
-    await play.pass(600);
-    expect(marksOf(play)).toBe(marks);
-  });
+  ])(
+    "is synchronous from the epoch that ends a restore, and has members soon (followers in state %s)",
+    async (state, marks) => {
+      const play = await start(2);
+      const { id } = recordOf(play).table;
+      await play.session.change((current) => withRestoreStep(current, id, beginRestore));
+      expect([modeOf(play), marksOf(play)]).toEqual([{ mode: "Asynchronous" }, "out out"]);
+      play.node(1).followerState = state;
+      await play.pass(100);
+      await play.session.change((current) =>
+        withRestoreStep(current, id, (record) => endRestore(record, undefined, 0)),
+      );
+      expect(recordOf(play).table.synchrony).toBe("on");
+      await play.pass(600);
+      expect(marksOf(play)).toBe(marks);
+    },
+  );
 
   test("has set members or elections at every moment on its way to Consistent and back", async () => {
     const play = await start(3);
@@ -145,20 +161,27 @@ describe("a table's mode", () => {
     expect([modeOf(play), recordOf(play).table.synchrony]).toEqual([{ mode: "Consistent" }, undefined]);
     await declare(play, { replicas: 3 });
     await play.pass(4000);
-    expect([[...modes], modeOf(play), marksOf(play)]).toEqual([["Synchronous", "Consistent"], { mode: "Synchronous" }, "member member member"]);
+    expect([[...modes], modeOf(play), marksOf(play)]).toEqual([
+      ["Synchronous", "Consistent"],
+      { mode: "Synchronous" },
+      "member member member",
+    ]);
   });
 });
 
 describe("a drop", () => {
-  test.each([2, 3, 5])("of a killed follower is committed at the first request, with %i nodes and in mode Manual", async (count) => {
-    const play = await start(count, {}, MANUAL);
-    play.node(0).changesSets = false;
-    play.node(1).pulse = "gone";
-    await play.pass(300);
-    const nowMs = play.clock.monotonicMs();
-    await send(play, requestOf(play, 1, "unlinked"));
-    expect([marksOf(play), termOf(play), play.clock.monotonicMs()]).toEqual(["member out", 1, nowMs]);
-  });
+  test.each([2, 3, 5])(
+    "of a killed follower is committed at the first request, with %i nodes and in mode Manual",
+    async (count) => {
+      const play = await start(count, {}, MANUAL);
+      play.node(0).changesSets = false;
+      play.node(1).pulse = "gone";
+      await play.pass(300);
+      const nowMs = play.clock.monotonicMs();
+      await send(play, requestOf(play, 1, "unlinked"));
+      expect([marksOf(play), termOf(play), play.clock.monotonicMs()]).toEqual(["member out", 1, nowMs]);
+    },
+  );
 
   test.each([2, 3])("follows a cut of the follower's link after the detection time, with %i nodes", async (count) => {
     const play = await start(count);
@@ -246,7 +269,11 @@ describe("a follower that was dropped", () => {
   test.each<[string, DropReason, (play: ScriptedNodes) => unknown]>([
     ["is stopping", "stopping", () => {}],
     ["is suspect", "unwritable", (play) => suspect(play, 1)],
-    ["cannot write", "unwritable", (play) => Object.assign(play.node(1), { health: { disk: { state: "WriteFailed" } } })],
+    [
+      "cannot write",
+      "unwritable",
+      (play) => Object.assign(play.node(1), { health: { disk: { state: "WriteFailed" } } }),
+    ],
   ])("is not awaited while it %s", async (_, reason, arrange) => {
     const play = await start(3);
     arrange(play);
@@ -303,18 +330,23 @@ describe("after the leader's death", () => {
     expect(termOf(play)).toBeGreaterThan(MIN_TERM_LEAP);
   });
 
-  test.each(UNPROVEN)("and its retirement, a follower that is %s takes over only if a user accepts data loss", async (_, arrange) => {
-    const play = await start(3);
-    await arrange(play);
-    await wipe(play, 0);
-    expect(play.slots.map(leaderNodeOf)).toEqual([undefined, undefined]);
-    const { nodeId } = play.node(0);
-    expect(notesOf(play)).toContain(`only on demo-nodes-0 (retired): to go on without those writes, run \`pika failover ${nodeId} --accept`);
-    expect(await play.post(`/v1/nodes/${nodeId}/failover`, ACCEPTED)).toMatchObject({ moved: 2 });
-    play.node(1).restored.clear();
-    await play.pass(3000);
-    expect([play.leads[1], marksOf(play), notesOf(play)]).toEqual([2, "member member", ""]);
-  });
+  test.each(UNPROVEN)(
+    "and its retirement, a follower that is %s takes over only if a user accepts data loss",
+    async (_, arrange) => {
+      const play = await start(3);
+      await arrange(play);
+      await wipe(play, 0);
+      expect(play.slots.map(leaderNodeOf)).toEqual([undefined, undefined]);
+      const { nodeId } = play.node(0);
+      expect(notesOf(play)).toContain(
+        `only on demo-nodes-0 (retired): to go on without those writes, run \`pika failover ${nodeId} --accept`,
+      );
+      expect(await play.post(`/v1/nodes/${nodeId}/failover`, ACCEPTED)).toMatchObject({ moved: 2 });
+      play.node(1).restored.clear();
+      await play.pass(3000);
+      expect([play.leads[1], marksOf(play), notesOf(play)]).toEqual([2, "member member", ""]);
+    },
+  );
 
   test("and its retirement, a member takes over, and the retired replica stays until that has it dropped", async () => {
     const play = await start(3, { replicas: 3 }, MANUAL);
@@ -355,7 +387,9 @@ test("a suspect leader that waits for a member has a finding with that node, and
   suspect(play, 0);
   await play.restart(0);
   await play.pass(3000);
-  expect(notesOf(play)).toContain("bring demo-nodes-1 back, or run `pika failover demo-nodes-0 --to demo-nodes-0 --accept-data-loss`");
+  expect(notesOf(play)).toContain(
+    "bring demo-nodes-1 back, or run `pika failover demo-nodes-0 --to demo-nodes-0 --accept-data-loss`",
+  );
   await play.post(FAILOVER, { ...ACCEPTED, to: play.node(0).nodeId });
   expect([marksOf(play), notesOf(play)]).toEqual(["member out", ""]);
   expect(termOf(play)).toBeGreaterThan(MIN_TERM_LEAP);

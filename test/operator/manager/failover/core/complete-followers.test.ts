@@ -3,14 +3,13 @@
  * The level is held, so its slots have in-sync sets only where a test marks them.
  */
 
-import type { SlotAssignment } from "../../../../../node/meta/topology/topology.ts";
-import { markReplicas, withOnlyMember } from "../../../../../operator/manager/in-sync/core/set-marks.ts";
 import { describe, expect, test } from "vitest";
 import { REPLICA_CATCHING_UP, type TableSpec } from "../../../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../../../node/meta/ids.ts";
-import type { StandbyState } from "../../../../../node/meta/tables/standby.ts";
-import { type ClusterState, toTopology } from "../../../../../operator/manager/core/cluster-state.ts";
 import { MIN_FEATURE_LEVEL } from "../../../../../node/meta/protocol-version.ts";
+import type { StandbyState } from "../../../../../node/meta/tables/standby.ts";
+import type { SlotAssignment } from "../../../../../node/meta/topology/topology.ts";
+import { type ClusterState, toTopology } from "../../../../../operator/manager/core/cluster-state.ts";
 import { withLevel } from "../../../../../operator/manager/core/feature-level.ts";
 import { planState } from "../../../../../operator/manager/core/plan.ts";
 import { raiseTerms, recordStart } from "../../../../../operator/manager/core/registration.ts";
@@ -19,6 +18,7 @@ import { findCompleteInSet, judgeCover } from "../../../../../operator/manager/f
 import { explainBlocker } from "../../../../../operator/manager/failover/core/failover.ts";
 import { type NodeReport, planLeases } from "../../../../../operator/manager/failover/core/leases.ts";
 import type { LossView } from "../../../../../operator/manager/failover/core/loss-window.ts";
+import { markReplicas, withOnlyMember } from "../../../../../operator/manager/in-sync/core/set-marks.ts";
 import { retireNode } from "../../../../../operator/manager/moves/core/node-steps.ts";
 import { adoptTopology } from "../../../../../operator/manager/recovery/core/adopt-topology.ts";
 import { clusterWith, planContext, registerRequest, withTable } from "../../../../support/managers/cluster-states.ts";
@@ -39,7 +39,9 @@ interface Scene {
 }
 
 function setUp({ table, evidence, suspect, down, isSettled = true, change = (state) => state }: Scene) {
-  const leased = planLeases(withLevel(clusterWith(["", "", ""]), MIN_FEATURE_LEVEL), { reportOf: () => undefined } as never);
+  const leased = planLeases(withLevel(clusterWith(["", "", ""]), MIN_FEATURE_LEVEL), {
+    reportOf: () => undefined,
+  } as never);
   const state = change(planState(withTable(leased, "t", { slots: 6, replicas: 2, ...table }), planContext()));
   const slots = findSlots(state, () => true).map(({ slot }) => slot);
   const isAlive = (node: NodeId) => node !== ABSENT && node !== nodeIdOf(down ?? 0);
@@ -188,12 +190,20 @@ test.each<[Scene, string]>([
 
 describe("a follower outside the in-sync set", () => {
   const change = (state: ClusterState) =>
-    changeSlots(state, findSlots(state, () => true), ({ slot }) => withOnlyMember(slot, slot.replicas[slot.leader]?.id));
+    changeSlots(
+      state,
+      findSlots(state, () => true),
+      ({ slot }) => withOnlyMember(slot, slot.replicas[slot.leader]?.id),
+    );
 
   test.each<[string, Scene, boolean]>([
     ["a stop record", { evidence: "record" }, true],
     ["a stop record and a suspect log", { evidence: "record", table: { leaders: "Together" }, suspect: 1 }, false],
-    ["a stop record of an earlier process", { evidence: "record", change: (state) => recordStart(state, NEXT_START) }, false],
+    [
+      "a stop record of an earlier process",
+      { evidence: "record", change: (state) => recordStart(state, NEXT_START) },
+      false,
+    ],
     ["a log that it reports as intact", { evidence: "intact", table: MIN_IN_SYNC }, false],
   ])("takes over, also after a retirement, only by a valid stop record: it has %s", (_, scene, takesOver) => {
     const { state, view } = setUp({ ...scene, change: (placed) => change(scene.change?.(placed) ?? placed) });
@@ -208,7 +218,12 @@ describe("a follower outside the in-sync set", () => {
 
 test("no set member takes over while a live node has a topology that the metadata lacks", () => {
   const { state, view } = setUp({
-    change: (placed) => changeSlots(placed, findSlots(placed, () => true), ({ slot }) => markReplicas(slot, () => "member")),
+    change: (placed) =>
+      changeSlots(
+        placed,
+        findSlots(placed, () => true),
+        ({ slot }) => markReplicas(slot, () => "member"),
+      ),
   });
   expect(explainBlocker(state, { node: ABSENT }, view)).toBeUndefined();
   const restored = { ...state, epoch: state.epoch - 1 };

@@ -5,7 +5,13 @@ import type { ClusterState, ObservedPosition } from "../../../../../operator/man
 import { planState } from "../../../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../../../operator/manager/core/registration.ts";
 import { acceptLoss, isLost } from "../../../../../operator/manager/failover/core/lost-slots.ts";
-import { ASYNCHRONOUS, clusterWith, planContext, registerRequest, withTable } from "../../../../support/managers/cluster-states.ts";
+import {
+  ASYNCHRONOUS,
+  clusterWith,
+  planContext,
+  registerRequest,
+  withTable,
+} from "../../../../support/managers/cluster-states.ts";
 import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 
 const at = (index: number, term = 1): ObservedPosition => ({ term, index, state: REPLICA_CATCHING_UP });

@@ -4,14 +4,23 @@ import { placementBlocker, planState } from "../../../../../operator/manager/cor
 import { judgeRegistration, recordStart } from "../../../../../operator/manager/core/registration.ts";
 import { findUnsafeSlots, holdingsOf } from "../../../../../operator/manager/moves/core/holdings.ts";
 import { drainNode, retireNode, type StepResult } from "../../../../../operator/manager/moves/core/node-steps.ts";
-import { ASYNCHRONOUS, clusterWith, planContext, registerRequest, withTable } from "../../../../support/managers/cluster-states.ts";
+import {
+  ASYNCHRONOUS,
+  clusterWith,
+  planContext,
+  registerRequest,
+  withTable,
+} from "../../../../support/managers/cluster-states.ts";
 import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 
 const dead = () => false;
 const alive = () => true;
 
 /** `placed` has an asynchronous table on two nodes. `grown` adds a third node, which holds no replicas yet. */
-const placed = planState(withTable(clusterWith(["", ""]), "t", { slots: 8, replicas: 2, ...ASYNCHRONOUS }), planContext());
+const placed = planState(
+  withTable(clusterWith(["", ""]), "t", { slots: 8, replicas: 2, ...ASYNCHRONOUS }),
+  planContext(),
+);
 const grown = recordStart(placed, registerRequest(2));
 
 function done(result: StepResult): ClusterState {
@@ -161,7 +170,10 @@ describe("retiring", () => {
 });
 
 test("a damaged node's request to be retired is accepted only if other nodes can lead its slots afterwards", () => {
-  const three = planState(withTable(clusterWith(["", "", ""]), "t", { slots: 3, replicas: 3, ...ASYNCHRONOUS }), planContext());
+  const three = planState(
+    withTable(clusterWith(["", "", ""]), "t", { slots: 3, replicas: 3, ...ASYNCHRONOUS }),
+    planContext(),
+  );
   const request = { expectedEpoch: three.epoch, isForced: true };
   const without = (dead: readonly number[], damage?: string) => {
     const observed = planContext({ dead: [0, ...dead].map(nodeIdOf) });
