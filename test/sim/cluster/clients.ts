@@ -9,6 +9,7 @@ import { commandNamed } from "../../../node/commands/registry.ts";
 import { SlotShard } from "../../../node/shard/slot-shard.ts";
 import type { Machine, NodeProcess } from "./machine.ts";
 import { findSlotKeys } from "./slot-keys.ts";
+import type { Entry } from "./synchronous/invariants.ts";
 import type { SimulatedWorld } from "./world.ts";
 
 export interface Command {
@@ -20,16 +21,20 @@ export interface Command {
   repliedMs: number;
   reply?: string;
   readTerm?: number | undefined;
-  executed?: {
-    readonly machine: Machine;
-    readonly replica: number;
-    readonly epoch: number;
-    readonly term: number;
-    readonly atMs: number;
-  };
+  executed?: Execution;
 }
 
-export function hasSucceeded({ reply }: Command): boolean {
+/** Where a write was executed, and its log entry. */
+export interface Execution extends Entry {
+  readonly machine: Machine;
+  readonly replica: number;
+  readonly epoch: number;
+  readonly atMs: number;
+  /** Whether the leader knew of members in the slot's in-sync set. */
+  readonly hasSetMembers: boolean;
+}
+
+export function hasSucceeded({ reply }: Pick<Command, "reply">): boolean {
   return reply?.[0] === ":" || reply?.[0] === "$";
 }
 
@@ -41,8 +46,11 @@ export class Clients {
   readonly #readTerms = new Map<string, number>();
   readonly #keys: readonly string[];
   readonly #bySlot: Command[][];
+  readonly #onShown: (entry: Entry) => void;
 
-  constructor(world: SimulatedWorld, slotCount: number) {
+  /** @param onShown is called when a client learns of a write to a synchronous table, from its reply or from a read. */
+  constructor(world: SimulatedWorld, slotCount: number, onShown: (entry: Entry) => void) {
+    this.#onShown = onShown;
     this.#world = world;
     this.#keys = findSlotKeys(slotCount);
     this.#bySlot = this.#keys.map(() => []);
@@ -50,7 +58,8 @@ export class Clients {
 
   /** Wraps the slots that the node leads, to record where and in which term each command is executed. */
   watch({ machine, agent }: NodeProcess): void {
-    machine.data.watch.onLead = ({ shard }) => {
+    machine.data.watch.onLead = (replica) => {
+      const { shard, table, slot } = replica;
       shard.execute = (request, reply) => {
         const { argv } = request;
         const start = reply.length;
@@ -62,7 +71,11 @@ export class Clients {
             machine,
             replica: shard.log.replica,
             epoch: agent.current()?.epoch ?? 0,
+            table,
+            slot,
             term,
+            index: shard.log.index,
+            hasSetMembers: replica.hasSetMembers && shard.leadership !== undefined,
             atMs: this.#world.nowMs,
           };
         else if (outcome === "done")
@@ -91,6 +104,8 @@ export class Clients {
       command.readTerm = this.#readTerms.get(`${slot} ${command.reply}`);
       command.repliedMs = world.nowMs;
       if (isWrite && hasSucceeded(command)) this.lastAcknowledged = command;
+      const shown = hasSucceeded(command) ? (isWrite ? command : this.#findLastWrite(command))?.executed : undefined;
+      if (shown?.hasSetMembers) this.#onShown(shown);
       world.note(`${node.machine.host} client: slot ${slot} ${token ?? "read"} ${command.reply.split("\r", 1)}`);
     });
     return command;
@@ -121,5 +136,19 @@ export class Clients {
       if (write.reply !== `:${length}\r\n`) world.fail(`moved write: ${token} of slot ${slot}`);
     }
     return lost;
+  }
+
+  /** Returns the last write of each earlier read of the slot whose value the final read does not continue. */
+  listVanished({ slot, reply = "" }: Command): Command[] {
+    const textOf = (value: string) => value.split("\r\n")[1] ?? "";
+    const reads = this.#bySlot[slot]?.filter((one) => one.token === undefined && hasSucceeded(one)) ?? [];
+    return reads.flatMap((read) =>
+      textOf(reply).startsWith(textOf(read.reply ?? "")) ? [] : (this.#findLastWrite(read) ?? []),
+    );
+  }
+
+  #findLastWrite({ reply = "" }: Command): Command | undefined {
+    const at = reply.lastIndexOf("<");
+    return at < 0 ? undefined : this.commands[Number.parseInt(reply.slice(at + 1), 10)];
   }
 }

@@ -5,17 +5,19 @@ import { every, type Timer } from "../../../node/base/clock.ts";
 import type { FsyncPolicy } from "../../../node/binlog/syncer.ts";
 import type { DataPlaneOptions } from "../../../node/data-plane.ts";
 import { DEFAULT_PLACEMENT } from "../../../node/meta/api/moves-api.ts";
+import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { SlotAssignment, Topology } from "../../../node/meta/topology/topology.ts";
 import type { SlotReplica } from "../../../node/shard/replica/slot-replica.ts";
 import { areTogether } from "../../../operator/manager/core/together.ts";
 import { judgeStall } from "../../../operator/manager/failover/core/blocked-thread.ts";
 import { tableSpec } from "../../support/managers/cluster-states.ts";
-import { Clients, type Command, hasSucceeded } from "./clients.ts";
+import { Clients, type Command, type Execution, hasSucceeded } from "./clients.ts";
 import { Invariants } from "./invariants.ts";
 import { Machine, type NodeProcess } from "./machine.ts";
 import { Managers } from "./managers.ts";
 import { Network } from "./network.ts";
 import { ReplicaWalks } from "./replica-walks.ts";
+import { SetInvariants } from "./synchronous/invariants.ts";
 import type { SimulatedWorld } from "./world.ts";
 
 export interface Shape {
@@ -23,6 +25,10 @@ export interface Shape {
   readonly slots: number;
   readonly replicas: number;
   readonly minInSyncReplicas: number;
+  /** If absent, the table is synchronous, unless the feature level is held. */
+  readonly replication?: "Asynchronous" | undefined;
+  /** Holds the feature level at that of the previous release, which has no in-sync sets. */
+  readonly featureLevel?: number | undefined;
   readonly fsync: FsyncPolicy;
   readonly leaders: "Spread" | "Together";
   /** The number of distinct clocks that the nodes share when they compare their times. By default, each node has its own. */
@@ -54,6 +60,14 @@ export const CONVERGE_MS = 60_000;
 const COMMAND_EVERY_MS = 50;
 export const MAX_OPEN_COMMANDS = 12;
 
+export const ASYNCHRONOUS = { replication: "Asynchronous", minInSyncReplicas: 0 } as const;
+/** At this level, a table is asynchronous, and `minInSyncReplicas` counts any followers. */
+export const WITHOUT_SETS = { replication: undefined, featureLevel: MIN_FEATURE_LEVEL } as const;
+
+export function isSynchronous({ replication, featureLevel }: Shape): boolean {
+  return replication === undefined && featureLevel === undefined;
+}
+
 export class Cluster {
   readonly world: SimulatedWorld;
   readonly shape: Shape;
@@ -61,11 +75,13 @@ export class Cluster {
   readonly managers: Managers;
   readonly clients: Clients;
   readonly invariants: Invariants;
+  readonly sets: SetInvariants;
   readonly machines: Machine[] = [];
   /** A record of each time that a machine's disk lost written data. */
   readonly forgotten: { readonly machine: Machine; readonly atMs: number }[] = [];
   protected readonly walks: ReplicaWalks;
   readonly #detectionMs: number;
+  readonly #beginsSynchronous: boolean;
   #acceptedLossMs = Number.NEGATIVE_INFINITY;
   #generation = 0;
   #load: Timer | undefined;
@@ -75,10 +91,10 @@ export class Cluster {
     this.world = world;
     this.shape = shape;
     this.network = new Network(world);
-    this.clients = new Clients(world, shape.slots);
+    this.clients = new Clients(world, shape.slots, (entry) => this.sets.noteAcknowledged(entry));
+    this.#beginsSynchronous = isSynchronous(shape);
     this.#detectionMs = shape.detectionMs ?? DETECTION_MS;
     this.walks = new ReplicaWalks(world, shape.auditEvery);
-    this.invariants = new Invariants(world, this.walks);
     this.managers = new Managers(world, this.network, ({ id, host }) => {
       const node = this.machineOf(id)?.node;
       if (node === undefined || !this.network.isListening(host)) return "gone";
@@ -86,6 +102,8 @@ export class Cluster {
       if (stall === undefined) return "silent";
       return judgeStall({ ...stall, busyMs: stall.durationMs });
     });
+    this.sets = new SetInvariants(world, this.managers, (id) => this.machineOf(id) !== undefined);
+    this.invariants = new Invariants(world, this.walks, this.sets);
   }
 
   /** The newest topology that any node has. */
@@ -139,10 +157,11 @@ export class Cluster {
   }
 
   grow(nodes: number): void {
-    const { maxConcurrentMoves } = this.shape;
+    const { maxConcurrentMoves, featureLevel } = this.shape;
     this.put("/v1/cluster", {
       nodes,
       adminPasswordHashes: [],
+      featureLevel,
       failover: { mode: "Automatic", detectionSeconds: this.#detectionMs / 1000 },
       ...(maxConcurrentMoves && { placement: { ...DEFAULT_PLACEMENT, maxConcurrentMoves } }),
     });
@@ -154,8 +173,22 @@ export class Cluster {
   }
 
   putTable(replicas: number, leaders = this.shape.leaders): void {
-    const { slots, minInSyncReplicas } = this.shape;
-    this.put("/v1/tables/default", tableSpec({ slots, replicas, minInSyncReplicas, leaders }));
+    const { slots, minInSyncReplicas, replication } = this.shape;
+    this.put("/v1/tables/default", tableSpec({ slots, replicas, minInSyncReplicas, replication, leaders }));
+  }
+
+  expectNoDrops(): void {
+    if (this.sets.dropCount > 0)
+      this.world.fail("needless drop: a follower that was only slow has left the in-sync set");
+  }
+
+  /**
+   * Whether a synchronous table may have lost a write of this time. That takes an administrator's consent,
+   * or the loss of the disk that had synced it together with a power cut.
+   */
+  mayHaveLost(atMs: number): boolean {
+    const hasLostDisk = this.forgotten.some((one) => one.atMs >= atMs && !this.machines.includes(one.machine));
+    return this.#acceptedLossMs > atMs || (hasLostDisk && this.forgotten.filter((one) => one.atMs >= atMs).length > 1);
   }
 
   /** Calls `repair` once to end a fault: after `durationMs`, or earlier if the run stops all its faults. */
@@ -184,6 +217,10 @@ export class Cluster {
     await this.compareReplicas();
     const lost = reads.flatMap((read) => clients.judge(read));
     for (const write of lost) this.#judgeLoss(write, reads[write.slot]?.reply ?? "");
+    for (const { token, slot, executed } of reads.flatMap((read) => clients.listVanished(read))) {
+      if (executed && this.#isProtected(executed) && !this.mayHaveLost(executed.atMs))
+        world.fail(`vanished read: a client has read ${token} of slot ${slot}`);
+    }
     return lost.length;
   }
 
@@ -275,6 +312,11 @@ export class Cluster {
       return `slot ${index} has a mark`;
     const wantedCount = this.invariants.newest?.tables.get(replica.table)?.replicas;
     if (slot.replicas.length !== wantedCount) return `slot ${index} has not ${wantedCount} replicas`;
+    if (
+      slot.consensus === undefined &&
+      slot.replicas.some((one) => (one.isSetMember ?? false) !== isSynchronous(this.shape))
+    )
+      return `slot ${index} has not the set members that its mode needs`;
     const inSync = peering
       ?.followerLags()
       .filter((lag) => lag.table === table && lag.slot === index && lag.isInSync && lag.lagEntries === 0);
@@ -299,17 +341,25 @@ export class Cluster {
     await this.world.reach(CONVERGE_MS, () => (openCount > 0 ? "a digest is missing" : undefined));
   }
 
+  #isProtected({ hasSetMembers }: Execution): boolean {
+    return this.#beginsSynchronous || hasSetMembers;
+  }
+
   /** Fails the run unless the loss of this write is allowed by "What a failover can lose" in docs/operations/failover.md. */
   #judgeLoss(write: Command, lastValue: string): void {
     const { token = "", slot, executed } = write;
-    const { machine, replica, epoch, atMs } = present(executed, "the execution of an acknowledged write");
+    const execution = present(executed, "the execution of an acknowledged write");
+    const { machine, replica, epoch, atMs } = execution;
+    const isProtected = this.#isProtected(execution);
     const { minInSyncReplicas } = this.shape;
     const forgotten = this.forgotten.filter((one) => one.atMs >= atMs);
     const hasFailedOver = Object.values(this.invariants.newest?.leases?.bars ?? {}).some((bar) => bar.epoch > epoch);
-    const isExcused = forgotten.length > minInSyncReplicas || this.#acceptedLossMs > atMs;
+    const isExcused = isProtected
+      ? this.mayHaveLost(atMs)
+      : forgotten.length > minInSyncReplicas || this.#acceptedLossMs > atMs;
     const text = `${token} of slot ${slot}, executed by ${machine.host} at ${atMs.toFixed(2)}`;
     this.world.count("writes lost");
-    if (!isExcused && (minInSyncReplicas > 0 || !hasFailedOver)) this.world.fail(`lost write: ${text}`);
+    if (!isExcused && (isProtected || minInSyncReplicas > 0 || !hasFailedOver)) this.world.fail(`lost write: ${text}`);
     else if (!isExcused) this.#judgeWindow(write, text);
     const isSetAside = this.machines.some(({ data }) =>
       [...data.disk.files.files].some(([path, { synced }]) => path.includes("/lost-writes/") && synced.includes(token)),

@@ -8,6 +8,7 @@
  * 6. The slots of a `Together` table keep a common leader, unless that leader's disk is lost.
  * 7. The log of a streaming follower is a prefix of its leader's log.
  * 8. A leader counts an entry as replicated to a follower only if that follower has received it.
+ * 9. The in-sync sets hold what they must (synchronous/invariants.ts).
  */
 
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
@@ -19,6 +20,7 @@ import { areTogether } from "../../../operator/manager/core/together.ts";
 import { History } from "../../support/managers/history.ts";
 import type { NodeProcess } from "./machine.ts";
 import type { ReplicaWalks } from "./replica-walks.ts";
+import type { SetInvariants } from "./synchronous/invariants.ts";
 import type { SimulatedWorld } from "./world.ts";
 
 /** The replication streams are checked in only one of this many passes over the replicas, because that check reads the logs. */
@@ -36,6 +38,7 @@ export class Invariants {
   }[] = [];
   readonly #world: SimulatedWorld;
   readonly #walks: ReplicaWalks;
+  readonly #sets: SetInvariants;
   readonly #history = new History();
   /** The latest node that was allowed to serve each slot, and its term, by `slotKey`. */
   readonly #leaders = new Map<number, { readonly term: number; readonly node: NodeProcess }>();
@@ -47,7 +50,8 @@ export class Invariants {
   /** The last epoch in which the slots of a `Together` table were required to have a common leader. */
   #togetherEpoch = 0;
 
-  constructor(world: SimulatedWorld, walks: ReplicaWalks) {
+  constructor(world: SimulatedWorld, walks: ReplicaWalks, sets: SetInvariants) {
+    this.#sets = sets;
     this.#walks = walks;
     this.#world = world;
   }
@@ -79,6 +83,7 @@ export class Invariants {
         if (replica.role === "leader") leading.add(replica);
         else if (leading.delete(replica) && replica.role === "follower") this.#checkStepDown(node, replica);
       }
+      this.#sets.checkNode(node);
       if (++walkCount % STREAMS_EVERY === 0 && node.process.isAlive) this.#checkStreams(node);
     };
   }
@@ -97,7 +102,7 @@ export class Invariants {
           this.promotions.push({ table, slot, term, atMs: this.#world.nowMs });
         const marked = before?.successor;
         if (marked !== undefined && marked === replicas[leader]?.id) this.#world.count("hand-overs");
-        return `${slot}=${term}:${replicas.map(({ id, node, isLearner }, at) => `${at === leader ? "*" : ""}${id === successor ? ">" : ""}${id === move?.from ? "-" : ""}${nameOf(node)}${isLearner ? "?" : ""}`)}`;
+        return `${slot}=${term}:${replicas.map(({ id, node, isLearner, isSetMember, awaitedEpoch }, at) => `${at === leader ? "*" : ""}${id === successor ? ">" : ""}${id === move?.from ? "-" : ""}${nameOf(node)}${isLearner ? "?" : ""}${isSetMember ? "+" : awaitedEpoch ? "~" : ""}`)}`;
       }),
     );
     this.#checkTogether(topology);

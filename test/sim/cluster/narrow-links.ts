@@ -29,13 +29,25 @@ const MAX_WAIT_MS = { learning: 2500, later: 400 };
 const LEARNING_MS = 4000;
 
 export function shapeOfNarrowLinks(): Partial<Shape> {
-  return { nodes: 3, slots: 2, leaders: "Together", fsync: "no", planeOptions: { segmentBytes: 8 * 1024 * 1024 } };
+  return {
+    featureLevel: undefined,
+    nodes: 3,
+    slots: 2,
+    leaders: "Together",
+    fsync: "no",
+    planeOptions: { segmentBytes: 8 * 1024 * 1024 },
+  };
 }
 
 /** A busy table writes 2 MB/s over a 10 Mbit/s link. Writes to quiet tables of each kind must succeed after only a brief wait. */
 export async function crowdedLink(cluster: Cluster, seed: number): Promise<void> {
   const { world } = cluster;
-  const quiet = { consistent: { consistency: "Consistent" }, waiting: { minInSyncReplicas: 1 }, plain: {} } as const;
+  const quiet = {
+    consistent: { consistency: "Consistent" },
+    waiting: { minInSyncReplicas: 1 },
+    plain: {},
+    cache: { replication: "Asynchronous" },
+  } as const;
   const leader = await createTables(
     cluster,
     { leaders: "Together", ...world.pick([{ priority: "Low" }, {}, { priority: "High" }] as const) },
@@ -114,7 +126,15 @@ async function createTables(
   const findTable = (name: string) => cluster.newest?.tables.values().find((table) => table.name === name)?.id;
   cluster.sendCommandsEvery(UNTIL_THE_END_MS);
   for (const [name, spec] of Object.entries({ busy, ...others })) {
-    cluster.put(`/v1/tables/${name}`, tableSpec({ slots: SLOTS, replicas: 3, ...spec }));
+    cluster.put(
+      `/v1/tables/${name}`,
+      tableSpec({
+        slots: SLOTS,
+        replicas: 3,
+        ...(name === "busy" && { replication: cluster.shape.replication }),
+        ...spec,
+      }),
+    );
     await world.reach(CONVERGE_MS, () => (findTable(name) ? undefined : `there is no table ${name}`));
   }
   await cluster.converge();
@@ -181,6 +201,7 @@ function isReplicated({ peering }: NodeProcess): boolean {
 
 async function finishWithoutFailover(cluster: Cluster): Promise<void> {
   await cluster.finish();
+  cluster.expectNoDrops();
   if (Object.keys(cluster.newest?.leases?.bars ?? {}).length > 0)
     cluster.world.fail("needless failover: a lease was revoked");
 }

@@ -45,6 +45,7 @@ async function buildBacklog(cluster: Cluster): Promise<[leader: Machine, slow: M
     world.fail(`hidden backlog: no finding names ${slow.host}`);
   if (countAllSlots(session).underReplicated > 0 || world.counts.copies !== copies)
     world.fail("false fault: a backlog counts as a missing replica");
+  cluster.expectNoDrops();
   return [leader, slow, ...followers.filter((one) => one !== slow)];
 }
 

@@ -1,6 +1,7 @@
 /**
  * The entry point of `make sim`, of its parts `named` and `ladder`, and of `make sim-mutants` (docs/TESTING.md#simulation).
  *
+ *   STORY=synchronous   what a synchronous table guarantees in each kind of fault, with its time limits
  *   STORY=consistent    consistent tables under power cuts, clock jumps, stalled syncs and lost volumes
  *   STORY=ordered       compares KEYS, SCAN and the range commands with a model, under faults
  *   STORY=warming       warms caches before hand-overs, under faults

@@ -11,7 +11,7 @@ import { nodeOf, replicaOn } from "../../../operator/manager/core/together.ts";
 import { LOSS_WINDOW_MS } from "../../../operator/manager/failover/core/loss-window.ts";
 import { stageOf } from "../../../operator/manager/moves/core/move-marks.ts";
 import { hasSucceeded } from "./clients.ts";
-import { type Cluster, DETECTION_MS, type Shape } from "./cluster.ts";
+import { ASYNCHRONOUS, type Cluster, DETECTION_MS, isSynchronous, type Shape, WITHOUT_SETS } from "./cluster.ts";
 import { FAULTS } from "./faults.ts";
 import type { Machine } from "./machine.ts";
 import { crowdedLink, longLink, shapeOfNarrowLinks } from "./narrow-links.ts";
@@ -403,7 +403,11 @@ async function finishTransactions(cluster: Cluster, clients: Transactions): Prom
   clients.read(present(pickLeader(cluster).node, "a leader"));
   await world.reach(10_000, () => (clients.lastRead ? undefined : "the table cannot be read"));
   const lost = clients.acknowledged.find((token) => !clients.lastRead?.includes(token));
-  if (lost && shape.minInSyncReplicas > 0 && shape.fsync === "always") world.fail(`lost write: ${lost}`);
+  const isProtected = isSynchronous(shape) && !cluster.mayHaveLost(0);
+  if (lost && (isProtected || (shape.minInSyncReplicas > 0 && shape.fsync === "always")))
+    world.fail(`lost write: ${lost}`);
+  const vanished = [...clients.shown].find((token) => !clients.lastRead?.includes(token));
+  if (vanished && isProtected) world.fail(`vanished read: ${vanished}`);
 }
 
 /**
@@ -471,17 +475,24 @@ const NEEDED_SHAPES = new Map<unknown, (nodes: number, seed: number) => Partial<
   [fullDisk, (nodes) => ({ nodes: Math.max(3, nodes), replicas: 3 })],
   // Some seeds have only three nodes, and therefore no spare node for the replacement.
   [replacedNode, (_, seed) => ({ nodes: 3 + (seed % 3), replicas: 3 })],
-  [quickRestarts, () => ({ nodes: 3, replicas: 3, minInSyncReplicas: 0, fsync: "no", leaders: "Spread" })],
+  [quickRestarts, () => ({ ...ASYNCHRONOUS, nodes: 3, replicas: 3, fsync: "no", leaders: "Spread" })],
   [slowFollower, () => ({ nodes: 3, replicas: 3 })],
   [slowReturn, () => ({ nodes: 3, replicas: 3, slots: 4, leaders: "Spread" })],
   [slowSuccessor, () => ({ replicas: 2, minInSyncReplicas: 0 })],
-  [cutThenDeath, () => ({ replicas: 2, minInSyncReplicas: 0 })],
-  [powerCutBesideDeath, (nodes) => ({ nodes: Math.max(3, nodes), replicas: 3, minInSyncReplicas: 1 })],
+  [cutThenDeath, () => ({ ...ASYNCHRONOUS, replicas: 2 })],
+  [powerCutBesideDeath, (nodes) => ({ ...WITHOUT_SETS, nodes: Math.max(3, nodes), replicas: 3, minInSyncReplicas: 1 })],
 ]);
 
 /** Chooses a seed's story. `slowMachines` costs several times the CPU of a storm, so it replaces only one storm in twenty. */
 function drawStory(seed: number): Story | undefined {
   return seed % (4 * STORIES.length) === 8 ? slowMachines : STORIES[seed % STORIES.length];
+}
+
+/** Two in three seeds have a synchronous table. The others have an asynchronous one, or run at the previous feature level. */
+function chooseMode(seed: number): Partial<Shape> {
+  // Shift the pattern every six seeds, because some stories choose their course by the seed's remainder.
+  if ((seed + Math.floor(seed / 6)) % 3 !== 0) return {};
+  return seed % 5 === 0 ? WITHOUT_SETS : ASYNCHRONOUS;
 }
 
 /** @param story the name of the story to run. If absent, the seed chooses one. */
@@ -505,6 +516,7 @@ export function chooseScenario(
       nodes,
       replicas,
       minInSyncReplicas,
+      ...chooseMode(seed),
       leaders: TRANSACTION_STORIES.includes(play) ? "Together" : world.pick(["Spread", "Spread", "Together"] as const),
       slots: world.pick([2, 4]),
       fsync: world.pick(["always", "no"] as const),

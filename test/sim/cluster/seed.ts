@@ -8,6 +8,7 @@ import { ConsistentCluster } from "./consistent/cluster.ts";
 import { chooseConsistentScenario, FAMILY } from "./consistent/scenarios.ts";
 import { type LargeRun, setLargeStage } from "./large/story.ts";
 import { chooseScenario } from "./scenarios.ts";
+import { chooseSynchronousScenario, SYNCHRONOUS } from "./synchronous/scenarios.ts";
 import { type Figure, SimulatedWorld } from "./world.ts";
 
 export interface SeedResult {
@@ -58,7 +59,9 @@ async function setStage(
     const cluster = new ConsistentCluster(world, shape);
     return { cluster, name, play: () => play(cluster) };
   }
-  const { shape, play } = chooseScenario(world, seed, story);
+  const { shape, play } = story?.startsWith(SYNCHRONOUS)
+    ? chooseSynchronousScenario(world, seed, story)
+    : chooseScenario(world, seed, story);
   const cluster = new Cluster(world, shape);
   return { cluster, name: play.name, play: () => play(cluster, seed) };
 }

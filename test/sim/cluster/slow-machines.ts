@@ -5,6 +5,7 @@
  * - A follower that lacks seconds of writes does not report that it is in sync.
  * - A failover loses at most the loss window. It loses no write that a reachable follower has, which WAIT relies on.
  * - Unless a follower is slow, the quiet table gets a new leader. So does the busy table, if its writes wait for followers.
+ * - No follower leaves an in-sync set because it is slow.
  * - A hand-over or a clean stop loses no write. A table whose writes wait for followers never loses one.
  */
 
@@ -52,19 +53,36 @@ const WINDOWS_MS = {
 type Ending = keyof typeof WINDOWS_MS;
 
 const KINDS = {
-  asynchronous: {},
+  asynchronous: { replication: "Asynchronous" },
+  synchronous: {},
   waiting: { minInSyncReplicas: 1 },
   consistent: { consistency: "Consistent" },
 } as const;
 type Kind = keyof typeof KINDS;
 
 export function shapeOfSlowMachines(): Partial<Shape> {
-  return { nodes: 3, slots: 2, fsync: "always", auditEvery: 64, planeOptions: { segmentBytes: 64 * 1024 } };
+  return {
+    featureLevel: undefined,
+    nodes: 3,
+    slots: 2,
+    fsync: "always",
+    auditEvery: 64,
+    planeOptions: { segmentBytes: 64 * 1024 },
+  };
 }
 
 export async function slowMachines(cluster: Cluster): Promise<void> {
   const { world } = cluster;
-  const drawKind = () => world.pick<Kind>(["asynchronous", "asynchronous", "asynchronous", "waiting", "consistent"]);
+  const drawKind = () =>
+    world.pick<Kind>([
+      "asynchronous",
+      "asynchronous",
+      "asynchronous",
+      "synchronous",
+      "synchronous",
+      "waiting",
+      "consistent",
+    ]);
   const kinds = new Map([
     ["busy", drawKind()],
     ["quiet", drawKind()],
@@ -99,6 +117,7 @@ export async function slowMachines(cluster: Cluster): Promise<void> {
   const checks = watchFollowers(cluster, counters, { prompt, faults });
   await world.pass(plan.loadMs);
   prompt.length = 0;
+  cluster.expectNoDrops();
 
   world.count(`slow machines, then ${plan.ending}`);
   if (plan.hasNewManager) FAULTS.killManagers(cluster, leader, 20);
@@ -145,7 +164,7 @@ async function createCounters(
   const { world } = cluster;
   const findTable = (name: string) => cluster.newest?.tables.values().find((table) => table.name === name)?.id;
   for (const [name, kind] of kinds) {
-    const replicas = kind === "asynchronous" ? world.pick([2, 3]) : 3;
+    const replicas = kind === "asynchronous" || kind === "synchronous" ? world.pick([2, 3]) : 3;
     cluster.put(`/v1/tables/${name}`, tableSpec({ slots: SLOTS, replicas, ...KINDS[kind] }));
     await world.reach(CONVERGE_MS, () => (findTable(name) ? undefined : `there is no table ${name}`));
   }

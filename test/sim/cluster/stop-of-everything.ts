@@ -8,7 +8,7 @@ import { present } from "../../../node/base/assert.ts";
 import { every } from "../../../node/base/clock.ts";
 import { describeFinding } from "../../../operator/diagnosis/finding.ts";
 import { hasSucceeded } from "./clients.ts";
-import type { Cluster, Shape } from "./cluster.ts";
+import { type Cluster, type Shape, WITHOUT_SETS } from "./cluster.ts";
 import { FAULTS } from "./faults.ts";
 import type { Machine } from "./machine.ts";
 import { MANAGER_HOSTS } from "./managers.ts";
@@ -106,7 +106,7 @@ const COURSES: Readonly<Record<string, Course>> = {
     },
   },
   killedWithMinInSync: {
-    shape: (nodes) => ({ nodes: Math.max(3, nodes), replicas: 3, minInSyncReplicas: 1 }),
+    shape: (nodes) => ({ replication: undefined, nodes: Math.max(3, nodes), replicas: 3, minInSyncReplicas: 1 }),
     isHealed: true,
     play: async (cluster) => {
       killManagers(cluster);
@@ -145,7 +145,7 @@ const COURSES: Readonly<Record<string, Course>> = {
     },
   },
   minInSyncRaised: {
-    shape: () => ({ replicas: 2, minInSyncReplicas: 0 }),
+    shape: () => ({ ...WITHOUT_SETS, replicas: 2, minInSyncReplicas: 0 }),
     isHealed: false,
     play: async (cluster) => {
       const { world, machines } = cluster;

@@ -15,6 +15,8 @@ const MAX_OPEN = 40;
 export class Transactions {
   /** The tokens of the acknowledged transactions. */
   readonly acknowledged: string[] = [];
+  /** The tokens that any read has returned. */
+  readonly shown = new Set<string>();
   lastRead: string | undefined;
   /** Whether the table may be `Spread` at the moment, in which case a CROSSSLOT error is a valid reply. */
   mayBeSpread = false;
@@ -40,6 +42,7 @@ export class Transactions {
     this.#send(node, [Argv.of("mget", ...this.#keys)], (reply) => {
       const values = reply.split("$").slice(1);
       for (const [token, slots = ""] of reply.matchAll(/\[\d+:(\d+)\]/g)) {
+        this.shown.add(token);
         const lacking = [...slots].find((slot) => !values[Number(slot)]?.includes(token));
         if (lacking !== undefined) this.#world.fail(`half a transaction: slot ${lacking} lacks ${token}`);
       }

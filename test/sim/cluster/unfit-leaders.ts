@@ -19,7 +19,7 @@ const WARM_UP_MS = 2500;
 const RELIEVED_MS = 4000;
 const REPLACED_MS = 6000;
 /** The time limit for replacing a stalled leader: the 5 s that a disk call may take, plus the failover or election. */
-const STALL_REPLACED_MS = 9000;
+export const STALL_REPLACED_MS = 9000;
 
 /** Sends a command to the slot, and returns the reply. The key is `prefix` plus a suffix that makes it hash to that slot. */
 async function ask(

@@ -5,7 +5,7 @@ import type { Consistency, SlotAssignment, Topology } from "../../../../node/met
 import type { SlotReplica } from "../../../../node/shard/replica/slot-replica.ts";
 import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
 import { tableSpec } from "../../../support/managers/cluster-states.ts";
-import { Cluster, CONVERGE_MS, MAX_OPEN_COMMANDS, type SentWrite, type Shape } from "../cluster.ts";
+import { Cluster, CONVERGE_MS, isSynchronous, MAX_OPEN_COMMANDS, type SentWrite, type Shape } from "../cluster.ts";
 import type { Machine, NodeProcess } from "../machine.ts";
 import type { SimulatedWorld } from "../world.ts";
 import { BESIDE, ConsistentClients, countBesideSlots } from "./clients.ts";
@@ -55,6 +55,12 @@ export class ConsistentCluster extends Cluster {
 
   override watch(node: NodeProcess): void {
     this.checks.watch(node, ({ shard }) => this.users.watch(node, shard));
+    if (this.shape.auditEvery !== undefined) return;
+    const { afterEvent } = node.process;
+    node.process.afterEvent = () => {
+      afterEvent();
+      this.sets.checkNode(node);
+    };
   }
 
   override sendCommand(): void {
@@ -72,7 +78,14 @@ export class ConsistentCluster extends Cluster {
     this.#replicas = replicas;
     this.put(
       "/v1/tables/default",
-      tableSpec({ slots, replicas, leaders, minInSyncReplicas, consistency: this.#consistency }),
+      tableSpec({
+        slots,
+        replicas,
+        leaders,
+        minInSyncReplicas,
+        consistency: this.#consistency,
+        replication: this.#consistency === "Consistent" ? undefined : this.shape.replication,
+      }),
     );
   }
 
@@ -85,7 +98,10 @@ export class ConsistentCluster extends Cluster {
   override async converge(limitMs?: number): Promise<void> {
     await this.world.reach(CONVERGE_MS, () => (this.slots.length > 0 ? undefined : "no slot is placed"));
     if (this.newest?.tables.size === 1)
-      this.put(`/v1/tables/${BESIDE}`, tableSpec({ slots: countBesideSlots(this.shape), replicas: 2 }));
+      this.put(
+        `/v1/tables/${BESIDE}`,
+        tableSpec({ slots: countBesideSlots(this.shape), replicas: 2, replication: "Asynchronous" }),
+      );
     await super.converge(limitMs);
   }
 
@@ -153,6 +169,10 @@ export class ConsistentCluster extends Cluster {
     if (this.leaderOf(beside) === undefined) return `slot ${index} of the table ${BESIDE} is not led`;
     const mark = this.#consistency === "Consistent" ? "on" : undefined;
     if (slot.consensus !== mark) return `slot ${index} is marked ${slot.consensus}`;
+    if (
+      slot.replicas.some(({ isSetMember = false }) => isSetMember !== (mark === undefined && isSynchronous(this.shape)))
+    )
+      return `slot ${index} has not the set members that its mode needs`;
     const leader = this.replicaOn(this.leaderOf(slot), index);
     if (!leader?.shard.isLeading || leader.term !== slot.term) return `slot ${index} is not led as the topology says`;
     if (slot.successor !== undefined || slot.replicas.some(({ isLearner }) => isLearner))

@@ -8,6 +8,7 @@
  * 6. The rules of `History` and `ReplicaWatch` hold.
  */
 
+import { hasSetMembers } from "../../../../node/meta/topology/in-sync-set.ts";
 import { isSameSlot } from "../../../../node/meta/topology/delta.ts";
 import type { SlotAssignment, Topology } from "../../../../node/meta/topology/topology.ts";
 import { votersOf } from "../../../../node/meta/topology/voters.ts";
@@ -140,12 +141,13 @@ export class ConsistentInvariants {
     const isHandedOver = earlier.successor !== undefined && earlier.successor === leaderOf(slot);
     if (isHandedOver) this.#world.count("hand-overs");
     if ((earlier.consensus === undefined) !== (slot.consensus === undefined)) this.#world.count("changes of mode");
-    if (slot.consensus === undefined && leaderOf(earlier) !== leaderOf(slot) && !isHandedOver)
+    const mayLose = !hasSetMembers(earlier);
+    if (mayLose && slot.consensus === undefined && leaderOf(earlier) !== leaderOf(slot) && !isHandedOver)
       this.excuse ??= "a failover while it was asynchronous";
     // The manager raises the term by `TERM_LEAP` when the table starts to become consistent.
     // A further leap therefore reveals a failover before the table's first election.
     const leapCount = Math.floor((slot.term - earlier.term) / TERM_LEAP);
-    if (slot.consensus === "joining" && !slot.acceptsLoss && leapCount > Number(earlier.consensus === undefined))
+    if (mayLose && slot.consensus === "joining" && !slot.acceptsLoss && leapCount > Number(earlier.consensus === undefined))
       this.excuse ??= "a failover before its first election";
     if (earlier.consensus === undefined || slot.consensus === undefined || slot.acceptsLoss) return;
     const idsOf = (one: SlotAssignment) => new Set(votersOf(one).map(({ id }) => id));

@@ -1,6 +1,7 @@
-/** Stories of faults while a table changes between Asynchronous and Consistent. */
+/** Stories of faults while a table changes to or from Consistent. Its other mode is synchronous or asynchronous. */
 
 import { LOSS_WINDOW_MS } from "../../../../operator/manager/failover/core/loss-window.ts";
+import { isSynchronous } from "../cluster.ts";
 import { FAULTS } from "../faults.ts";
 import type { Machine } from "../machine.ts";
 import type { ConsistentCluster } from "./cluster.ts";
@@ -36,6 +37,17 @@ export function changingModes(kinds: readonly FaultName[]): Story {
   };
 }
 
+/** A table makes each of the six changes among the three modes, under load. No client may get an error. */
+export async function threeModes(cluster: ConsistentCluster): Promise<void> {
+  for (const mode of ["Synchronous", "Asynchronous", "Consistent", "Asynchronous", "Synchronous", "Consistent"]) {
+    Object.assign(cluster.shape, { replication: mode === "Asynchronous" ? mode : undefined });
+    cluster.changeMode(mode === "Consistent" ? mode : "Asynchronous");
+    await cluster.converge();
+    await cluster.world.pass(cluster.world.pick([0, 300]));
+  }
+  await finishUnnoticed(cluster);
+}
+
 /** Requests the other consistency mode, and returns shortly after the manager has taken `stepCount` steps of the change. */
 async function reachStepOfChange(cluster: ConsistentCluster, stepCount: number): Promise<void> {
   const { world, managers } = cluster;
@@ -49,10 +61,11 @@ async function reachStepOfChange(cluster: ConsistentCluster, stepCount: number):
   cluster.sendCommandsEvery(200);
 }
 
-/** Checks that the table serves again without the `dead` machine, and has lost no more than an asynchronous table may lose. */
+/** Checks that the table serves again without the `dead` machine, and has lost no more than its weaker mode allows. */
 async function finishWithoutTheDead(cluster: ConsistentCluster, dead: Machine | undefined): Promise<void> {
   const { world, users, shape } = cluster;
-  const keptUntilMs = shape.minInSyncReplicas > 0 ? Number.POSITIVE_INFINITY : world.nowMs - LOSS_WINDOW_MS;
+  const keptUntilMs =
+    isSynchronous(shape) || shape.minInSyncReplicas > 0 ? Number.POSITIVE_INFINITY : world.nowMs - LOSS_WINDOW_MS;
   await world.pass(100);
   await expectWrites(
     cluster,

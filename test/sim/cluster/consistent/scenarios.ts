@@ -3,6 +3,7 @@
  */
 
 import { present } from "../../../../node/base/assert.ts";
+import { ASYNCHRONOUS } from "../cluster.ts";
 import { replacedNode } from "../node-replacement.ts";
 import { slowFollower } from "../replay-backlogs.ts";
 import { fullDisk, stalledDisk, wrongClock } from "../unfit-leaders.ts";
@@ -20,7 +21,7 @@ import {
   tornTurns,
   unopenedTerm,
 } from "./election-stories.ts";
-import { changingModes, joiningWithoutLeader, modesAmidDeaths } from "./mode-stories.ts";
+import { changingModes, joiningWithoutLeader, modesAmidDeaths, threeModes } from "./mode-stories.ts";
 import { type FaultName, finishUnnoticed, inflict, inflictSome, type Story, votersOfFirst } from "./story-steps.ts";
 import { movesAmidFaults, onlyLearner, outdatedVoters, unawareVoters } from "./voter-stories.ts";
 
@@ -123,6 +124,7 @@ const STORIES: Readonly<Record<string, Story>> = {
   lostMajority,
   acceptedLoss: (cluster) => acceptedLoss(cluster, votersOfFirst(cluster)),
   modes: changingModes([]),
+  threeModes,
   onlyLearner,
   outdatedVoters,
   unawareVoters,
@@ -173,6 +175,7 @@ export function chooseConsistentScenario(
       slots: world.pick([2, 2, 4]),
       fsync: world.pick(["always", "everysec", "no"] as const),
       consistency: name.startsWith("modes") ? world.pick(["Asynchronous", "Consistent"] as const) : "Consistent",
+      ...((play === joiningWithoutLeader || name.startsWith("modes")) && seed % 3 === 0 && ASYNCHRONOUS),
       ...NEEDED_SHAPES[name],
     },
   };

@@ -238,6 +238,23 @@ async function survivor(cluster: CutCluster): Promise<void> {
   await cluster.set(leader)(OK, 100);
 }
 
+/** A script writes and publishes while the follower is cut off. The message must wait until the follower has the write. */
+async function messageBehindCut(cluster: CutCluster): Promise<void> {
+  const [leader, ...others] = cluster.roles;
+  const subscriber = new Connection(present(leader.node, "a running node"));
+  const hasMessage = () => JSON.stringify(subscriber.replies()).includes("message");
+  subscriber.send([["SUBSCRIBE", "news"]]);
+  await cluster.world.pass(AT_ONCE_MS);
+  const repair = cluster.separate([leader.host], hostsOf(others));
+  const script = "redis.call('SET', KEYS[1], 1) redis.call('PUBLISH', 'news', 1) return redis.status_reply('OK')";
+  const waiting = cluster.begin(leader, [["EVAL", script, "1", cluster.keyOf(0)]]);
+  await waiting(/no reply/, 100);
+  if (hasMessage()) throw new Error("early message: a subscriber has learned of a write that is not confirmed");
+  repair();
+  await waiting(OK, SLACK_MS);
+  await cluster.world.reach(SLACK_MS, () => (hasMessage() ? undefined : "the message has not arrived"));
+}
+
 const CONSISTENT: Partial<OrderedShape> = { consistency: "Consistent" };
 
 /** The stories, each with the cluster settings that it requires. Consecutive seeds cycle through this list. */
@@ -258,6 +275,7 @@ const STORIES: readonly (readonly [(cluster: CutCluster) => Promise<void>, Parti
   [withoutManagers, { nodes: 2, replicas: 2 }],
   [withoutManagers, {}],
   [survivor, {}],
+  [messageBehindCut, {}],
 ];
 export const CUT_STORY_COUNT = STORIES.length;
 

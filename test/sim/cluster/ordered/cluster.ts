@@ -96,8 +96,15 @@ export class OrderedCluster extends Cluster implements Testbed {
   }
 
   override putTable(): void {
-    const { slots, replicas, minInSyncReplicas, leaders, consistency, splitKeys } = this.shape;
-    const spec = tableSpec({ slots, replicas, leaders, consistency, ...(minInSyncReplicas && { minInSyncReplicas }) });
+    const { slots, replicas, minInSyncReplicas, leaders, consistency, replication, splitKeys } = this.shape;
+    const spec = tableSpec({
+      slots,
+      replicas,
+      leaders,
+      consistency,
+      replication,
+      ...(minInSyncReplicas && { minInSyncReplicas }),
+    });
     this.put("/v1/tables/default", { ...spec, splitKeys, orderedKeys: this.isOrdered || undefined });
   }
 

@@ -94,7 +94,10 @@ export class Connection {
 
   #receive(bytes: Buffer): void {
     this.#chunks.push(bytes);
-    this.#dueCount -= this.#splitter.feed(bytes).length;
+    // A subscriber also gets messages, when no reply is due.
+    const count = Math.min(this.#dueCount, this.#splitter.feed(bytes).length);
+    if (count === 0) return;
+    this.#dueCount -= count;
     if (this.#dueCount === 0) this.node.openCount--;
   }
 }

@@ -36,6 +36,7 @@ function chooseShape(world: SimulatedWorld, seed: number): OrderedShape {
     slots: splitKeys ? splitKeys.length + 1 : world.pick([1, 2, 4, 8]),
     leaders: seed & 2 ? "Together" : "Spread",
     consistency: isConsistent ? "Consistent" : "Asynchronous",
+    replication: !isConsistent && seed % 3 === 0 ? "Asynchronous" : undefined,
     beginsOrdered: splitKeys !== undefined || (seed & 8) === 0,
     cacheBytes: world.pick([32, 128, 4096]) * 1024,
     hasActiveExpiry: world.random.nextBelow(3) > 0,

@@ -37,8 +37,8 @@ class WarmingCluster extends OrderedCluster {
   keyCount: StoredKeyCount | undefined;
 
   override putTable(): void {
-    const { slots, replicas, leaders, consistency } = this.shape;
-    const spec = tableSpec({ slots, replicas, leaders, consistency, redisVersion: "7.4" });
+    const { slots, replicas, leaders, consistency, replication } = this.shape;
+    const spec = tableSpec({ slots, replicas, leaders, consistency, replication, redisVersion: "7.4" });
     this.put("/v1/tables/default", { ...spec, keyCount: this.keyCount });
   }
 
@@ -112,6 +112,7 @@ export function setWarmingStage(world: SimulatedWorld, seed: number, keyCount?: 
     slots: seed & 1 ? 2 : 4,
     leaders: seed & 1 ? "Together" : "Spread",
     consistency: seed & 2 ? "Consistent" : "Asynchronous",
+    replication: seed % 8 < 2 ? "Asynchronous" : undefined,
     beginsOrdered: false,
     cacheBytes: world.pick([160, 192]) * 1024,
     hasActiveExpiry: true,

@@ -1,0 +1,186 @@
+/** Stories in which a synchronous table meets one fault, or none. It must lose nothing, and recover in time by itself. */
+
+import { present } from "../../../../node/base/assert.ts";
+import { every } from "../../../../node/base/clock.ts";
+import { type Cluster, CONVERGE_MS } from "../cluster.ts";
+import { FAULTS } from "../faults.ts";
+import type { Machine } from "../machine.ts";
+import { STALL_REPLACED_MS } from "../unfit-leaders.ts";
+import {
+  awaitMark,
+  expectReplies,
+  expectWrites,
+  finishWithoutLoss,
+  RESUMED_MS,
+  replicasOfFirst,
+  UNTIL_THE_END_MS,
+  WARM_UP_MS,
+} from "./story-steps.ts";
+
+/** The longest pause that a planned change may cause. */
+const PLANNED_PAUSE_MS = 500;
+/** The time limit for the election of a manager and the nodes' start, after everything has lost power. */
+const RESTARTED_MS = 10_000;
+
+const LEADER_FAULTS = ["kill", "powerCut", "pause", "suspend", "isolate", "cutFromPeers", "lostDisk"] as const;
+
+/** A leader fails in the middle of a burst of commands. Consecutive seeds cycle through the faults. */
+export async function leaderFails(cluster: Cluster, seed: number): Promise<void> {
+  const { world } = cluster;
+  const name = present(LEADER_FAULTS[seed % LEADER_FAULTS.length], "a fault");
+  await world.pass(WARM_UP_MS);
+  const [leader] = replicasOfFirst(cluster);
+  cluster.sendCommandsEvery(1);
+  await world.pass(20);
+  world.note(`FAULT ${name} ${leader.host}`);
+  await FAULTS[name](cluster, leader, name === "lostDisk" ? world.pick([20, UNTIL_THE_END_MS]) : UNTIL_THE_END_MS);
+  cluster.sendCommandsEvery(50);
+  await expectWrites(cluster, RESUMED_MS);
+  await finishWithoutLoss(cluster);
+}
+
+const FOLLOWER_FAULTS = {
+  kill: FAULTS.kill,
+  powerCut: FAULTS.powerCut,
+  pause: FAULTS.pause,
+  isolate: FAULTS.isolate,
+  fullDisk: (cluster: Cluster, { data }: Machine, durationMs: number) => {
+    data.disk.files.freeBytes = 0;
+    cluster.repairAfter(durationMs, () => Object.assign(data.disk.files, { freeBytes: Number.POSITIVE_INFINITY }));
+  },
+  stalledDisk: (cluster: Cluster, { node }: Machine, durationMs: number) => {
+    node?.process.block("sync");
+    cluster.repairAfter(durationMs, () => node?.process.resume());
+  },
+  lostDisk: FAULTS.lostDisk,
+};
+
+/** A follower fails. Clients of the other nodes get no error in the slots that it does not lead, and it rejoins by itself. */
+export async function followerFails(cluster: Cluster, seed: number): Promise<void> {
+  const { world, clients } = cluster;
+  const faults = Object.entries(FOLLOWER_FAULTS);
+  const [name, fault] = present(faults[seed % faults.length], "a fault");
+  const limitMs = name === "stalledDisk" ? STALL_REPLACED_MS : RESUMED_MS;
+  await world.pass(WARM_UP_MS);
+  const [, follower] = replicasOfFirst(cluster);
+  const followed = [...cluster.slots.keys()].filter((slot) => cluster.leaderOf(cluster.slots[slot]) !== follower);
+  world.note(`FAULT ${name} ${follower.host}`);
+  await fault(cluster, follower, UNTIL_THE_END_MS);
+  await expectWrites(cluster, limitMs, followed);
+  await world.pass(world.pick([0, 3000]));
+  await finishWithoutLoss(cluster);
+  const others = clients.commands.filter(
+    ({ node, slot }) => node.machine.host !== follower.host && followed.includes(slot),
+  );
+  expectReplies(cluster, others, limitMs);
+}
+
+/** All machines lose their power at once, twice. The second time can be before the cluster has recovered. */
+export async function blackout(cluster: Cluster): Promise<void> {
+  const { world, machines } = cluster;
+  for (let count = 0; count < 2; count++) {
+    cluster.sendCommandsEvery(1);
+    await world.pass(20);
+    for (const machine of machines) FAULTS.powerCut(cluster, machine, 1 + world.random.nextBelow(500));
+    FAULTS.killManagers(cluster, world.pick(machines), 1 + world.random.nextBelow(500));
+    cluster.sendCommandsEvery(50);
+    if (count === 0 && world.pick([true, false])) await world.pass(500 + world.random.nextBelow(4000));
+    else await expectWrites(cluster, RESTARTED_MS);
+  }
+  await finishWithoutLoss(cluster);
+}
+
+/** Restarts the nodes one by one, drains a node, or adds one. No client may get an error or wait for long. */
+export async function plannedWork(cluster: Cluster, seed: number): Promise<void> {
+  const { world, machines, shape } = cluster;
+  await world.pass(WARM_UP_MS);
+  cluster.sendCommandsEvery(20);
+  if (seed % 3 === 0) {
+    for (const machine of machines) {
+      FAULTS.stop(cluster, machine, 200);
+      await world.reach(CONVERGE_MS, () => (machine.node ? `${machine.host} does not stop` : undefined));
+      await cluster.converge();
+    }
+  } else {
+    if (seed % 3 === 1 || machines.length === shape.replicas) cluster.grow(machines.length + 1);
+    if (seed % 3 === 2) cluster.drain(replicasOfFirst(cluster)[world.pick([0, 1] as const)].id, true);
+    await world.pass(1000);
+    await cluster.converge();
+  }
+  await finishWithoutLoss(cluster);
+  expectReplies(cluster, cluster.clients.commands, PLANNED_PAUSE_MS);
+}
+
+/** A follower runs a long command, or gets hardly any CPU time. It must stay in the set. */
+export async function overloadedFollower(cluster: Cluster, seed: number): Promise<void> {
+  const { world } = cluster;
+  await world.pass(WARM_UP_MS);
+  const { process } = present(replicasOfFirst(cluster)[1].node, "a running node");
+  const [busyMs, periodMs] = seed % 2 === 0 ? [12_000, 13_000] : [380, 400];
+  const block = () => {
+    process.block("command");
+    world.clock.after(busyMs, () => process.resume());
+  };
+  block();
+  const periods = every(world.clock, periodMs, block);
+  await world.pass(Math.max(busyMs, 5000));
+  periods.cancel();
+  await finishWithoutLoss(cluster);
+  cluster.expectNoDrops();
+  expectReplies(cluster, cluster.clients.commands, busyMs + RESUMED_MS);
+}
+
+/** A follower dies while no manager runs. Writes fail, reads of confirmed data go on, and a manager's return ends that. */
+export async function followerFailsWithoutManagers(cluster: Cluster): Promise<void> {
+  const { world, clients } = cluster;
+  const [leader, follower] = replicasOfFirst(cluster);
+  const node = present(leader.node, "a running node");
+  cluster.sendCommandsEvery(UNTIL_THE_END_MS);
+  await world.pass(100);
+  FAULTS.killManagers(cluster, leader, 12_000);
+  FAULTS.kill(cluster, follower, UNTIL_THE_END_MS);
+  await world.pass(500);
+  const write = clients.send(node, 0, true);
+  await world.pass(10_000);
+  const read = clients.send(node, 0, false);
+  await world.pass(100);
+  expectReplies(cluster, [read], 100);
+  if (!write.reply?.startsWith("-NOREPLICAS")) world.fail(`wrong reply: a write got ${write.reply}`);
+  await world.reach(CONVERGE_MS, () => (cluster.managers.session ? undefined : "no manager leads"));
+  await awaitMark(cluster, follower, "out");
+  await expectWrites(cluster, 100, [0]);
+  await finishWithoutLoss(cluster);
+}
+
+/**
+ * A table becomes synchronous under load, because the feature level rises or its manifest changes.
+ * In half of the seeds, a node fails at some step. Afterwards, the leader's isolation must lose no write.
+ */
+export async function becomingSynchronous(cluster: Cluster, seed: number): Promise<void> {
+  const { world, shape, invariants, clients } = cluster;
+  await world.pass(WARM_UP_MS);
+  cluster.sendCommandsEvery(10);
+  Object.assign(shape, { featureLevel: undefined, replication: undefined });
+  cluster.grow(shape.nodes);
+  cluster.putTable(shape.replicas);
+  const isFaulty = seed % 4 >= 2;
+  for (let count = isFaulty ? world.pick([1, 2, 3]) : 0; count > 0; count--) {
+    const { newest } = invariants;
+    await world.pass(1000, () => invariants.newest !== newest);
+  }
+  if (isFaulty)
+    await FAULTS[world.pick(["kill", "powerCut", "isolate"] as const)](cluster, world.pick(cluster.machines), 3000);
+  else await world.pass(500);
+  cluster.sendCommandsEvery(50);
+  await cluster.converge();
+  if (!isFaulty)
+    expectReplies(
+      cluster,
+      clients.commands.filter(({ reply }) => reply),
+      PLANNED_PAUSE_MS,
+    );
+  await world.pass(WARM_UP_MS);
+  FAULTS.isolate(cluster, replicasOfFirst(cluster)[0], UNTIL_THE_END_MS);
+  await expectWrites(cluster, RESUMED_MS);
+  await cluster.finish();
+}

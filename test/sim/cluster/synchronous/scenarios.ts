@@ -1,0 +1,74 @@
+/** The stories that check what a synchronous table guarantees (docs/concepts/durability.md), and the clusters that they need. */
+
+import { present } from "../../../../node/base/assert.ts";
+import { NUMBERS_BEGIN_MS } from "../../../../operator/manager/recovery/core/numbers.ts";
+import { ASYNCHRONOUS, type Cluster, type Shape, WITHOUT_SETS } from "../cluster.ts";
+import type { SimulatedWorld } from "../world.ts";
+import {
+  becomingSynchronous,
+  blackout,
+  followerFails,
+  followerFailsWithoutManagers,
+  leaderFails,
+  overloadedFollower,
+  plannedWork,
+} from "./fault-stories.ts";
+import {
+  idleFailover,
+  lateLeader,
+  outThenDeath,
+  restoredMetadata,
+  staleRequests,
+  unsyncedSuccessor,
+} from "./set-stories.ts";
+
+type Story = (cluster: Cluster, seed: number) => Promise<void>;
+
+/** `STORY=synchronous` lets the seed choose among all stories of this file. `STORY=synchronous/blackout` selects one. */
+export const SYNCHRONOUS = "synchronous";
+
+/** With a third node, a cut between two others does not look like the leader's isolation. */
+const withWitness = (nodes: number) => ({ nodes: Math.max(3, nodes), replicas: 2 });
+
+/** Each story, with the cluster settings that it requires. The seed chooses all other settings. */
+const STORIES = new Map<Story, (nodes: number, seed: number) => Partial<Shape>>([
+  [leaderFails, () => ({})],
+  [followerFails, () => ({})],
+  [blackout, (nodes, seed) => [{ nodes: 1, replicas: 1 }, { replicas: 1 }, { nodes }, { nodes }][seed % 4] ?? {}],
+  [plannedWork, () => ({})],
+  [overloadedFollower, () => ({})],
+  [followerFailsWithoutManagers, withWitness],
+  [becomingSynchronous, (_, seed) => (seed % 2 === 0 ? ASYNCHRONOUS : WITHOUT_SETS)],
+  [outThenDeath, withWitness],
+  [lateLeader, () => ({ fsync: "no" })],
+  [unsyncedSuccessor, () => ({ replicas: 2, fsync: "no" })],
+  [idleFailover, () => ({ replicas: 2 })],
+  [staleRequests, (nodes) => ({ ...withWitness(nodes), leaders: "Together" })],
+  [restoredMetadata, withWitness],
+]);
+
+export const SYNCHRONOUS_STORIES: readonly string[] = [...STORIES.keys()].map(({ name }) => `${SYNCHRONOUS}/${name}`);
+
+export function chooseSynchronousScenario(
+  world: SimulatedWorld,
+  seed: number,
+  story: string,
+): { readonly shape: Shape; readonly play: Story } {
+  const at = story === SYNCHRONOUS ? seed % STORIES.size : SYNCHRONOUS_STORIES.indexOf(story);
+  const [play, needed] = present([...STORIES][at], `one of the stories ${SYNCHRONOUS_STORIES.join(", ")}`);
+  // Only after this time do managers derive their epochs from the clock, which keeps a restore from reusing them.
+  world.wallStartMs = NUMBERS_BEGIN_MS + 3_600_000;
+  const nodes = world.pick([2, 2, 3, 3, 4, 5]);
+  return {
+    play,
+    shape: {
+      nodes,
+      replicas: Math.min(nodes, world.pick([2, 2, 3])),
+      minInSyncReplicas: 0,
+      leaders: world.pick(["Spread", "Together"] as const),
+      slots: world.pick([2, 4]),
+      fsync: world.pick(["always", "everysec", "no"] as const),
+      ...needed(nodes, seed),
+    },
+  };
+}

@@ -1,0 +1,153 @@
+/** Stories in which several faults meet, so that a wrong rule of the in-sync set would lose a write. */
+
+import { present } from "../../../../node/base/assert.ts";
+import { hasSucceeded } from "../clients.ts";
+import { type Cluster, CONVERGE_MS } from "../cluster.ts";
+import { FAULTS } from "../faults.ts";
+import { MANAGER_HOSTS } from "../managers.ts";
+import {
+  awaitMark,
+  cutLink,
+  expectWait,
+  expectWrites,
+  finishWithoutLoss,
+  markOf,
+  RESUMED_MS,
+  replicasOfFirst,
+  retire,
+  UNTIL_THE_END_MS,
+  WARM_UP_MS,
+} from "./story-steps.ts";
+
+/** Restores the link to a follower that is out. As soon as it is awaited, hides that from the leader, and writes without it. */
+async function writeBesideAwaited(cluster: Cluster, heal: () => void): Promise<void> {
+  const [leader, follower] = replicasOfFirst(cluster);
+  heal();
+  await awaitMark(cluster, follower, "awaited");
+  for (const host of [follower.host, ...MANAGER_HOSTS]) cutLink(cluster, leader.host, host);
+  const write = cluster.clients.send(present(leader.node, "a running node"), 0, true);
+  await cluster.world.pass(20);
+  if (hasSucceeded(write)) cluster.world.count("writes beside an awaited follower");
+}
+
+/** The only follower is out or awaited, and then the leader dies or loses its disk. The slot must wait. */
+export async function outThenDeath(cluster: Cluster, seed: number): Promise<void> {
+  const { world } = cluster;
+  await world.pass(WARM_UP_MS);
+  const [leader, follower] = replicasOfFirst(cluster);
+  const heal = cutLink(cluster, leader.host, follower.host);
+  await expectWrites(cluster, RESUMED_MS, [0]);
+  if (seed % 2 === 0) await writeBesideAwaited(cluster, heal);
+  const isRetired = seed % 4 >= 2;
+  if (isRetired) await retire(cluster, leader);
+  else FAULTS.kill(cluster, leader, UNTIL_THE_END_MS);
+  await expectWait(cluster, leader);
+  await (isRetired ? cluster.finish() : finishWithoutLoss(cluster));
+}
+
+/** Everything loses power, and the leader returns late. Its followers have lost their unsynced logs, so the slot must wait. */
+export async function lateLeader(cluster: Cluster): Promise<void> {
+  const [leader] = replicasOfFirst(cluster);
+  await cluster.world.pass(WARM_UP_MS);
+  for (const machine of cluster.machines) FAULTS.powerCut(cluster, machine, machine === leader ? UNTIL_THE_END_MS : 20);
+  await cluster.world.pass(WARM_UP_MS);
+  await expectWait(cluster, leader);
+  await finishWithoutLoss(cluster);
+}
+
+/** The leader dies, and its successor loses power before it has synced the log that it inherited. The slot must wait. */
+export async function unsyncedSuccessor(cluster: Cluster): Promise<void> {
+  const { world } = cluster;
+  await world.pass(WARM_UP_MS);
+  const [leader, follower] = replicasOfFirst(cluster);
+  const release = follower.data.holdDisk();
+  await expectWrites(cluster, 100, [0]);
+  FAULTS.kill(cluster, leader, UNTIL_THE_END_MS);
+  await world.reach(RESUMED_MS, () => (cluster.leaderOf(cluster.slots[0]) === follower ? undefined : "no failover"));
+  await world.pass(500);
+  follower.crash("powerCut");
+  release();
+  await world.pass(20);
+  follower.start();
+  await expectWait(cluster, leader);
+  await finishWithoutLoss(cluster);
+}
+
+/**
+ * An idle slot fails over. Before the successor shows anything, its log must end in its own term.
+ * Otherwise the former leader's longer log could later replace it.
+ */
+export async function idleFailover(cluster: Cluster): Promise<void> {
+  const { world, clients } = cluster;
+  const [leader, follower] = replicasOfFirst(cluster);
+  cluster.sendCommandsEvery(UNTIL_THE_END_MS);
+  await world.pass(WARM_UP_MS);
+  FAULTS.kill(cluster, leader, UNTIL_THE_END_MS);
+  const read = clients.send(present(follower.node, "a running node"), 0, false);
+  await world.reach(RESUMED_MS, () => (hasSucceeded(read) ? undefined : "slot 0 cannot be read"));
+  const log = [...follower.data.host.all()].find(({ slot }) => slot === 0);
+  if (log?.last.term !== log?.term)
+    world.fail(`unopened term: ${follower.host} has served without an entry of its term`);
+  await finishWithoutLoss(cluster);
+}
+
+/** A leader's requests reach the manager again much later: a drop after two hand-overs, and a join after the next drop. */
+export async function staleRequests(cluster: Cluster): Promise<void> {
+  const { world, managers } = cluster;
+  await world.pass(WARM_UP_MS);
+  const [leader, follower] = replicasOfFirst(cluster);
+  const path = "/v1/nodes/in-sync-sets";
+  const requests: { drops: unknown[]; joins: unknown[] }[] = [];
+  const dropAndRejoin = async (rejoin: (heal: () => void) => Promise<void>) => {
+    managers.onRequest = (request) => request.path === path && requests.push(JSON.parse(request.body ?? ""));
+    const heal = cutLink(cluster, leader.host, follower.host);
+    await awaitMark(cluster, follower, "out");
+    await rejoin(heal);
+    managers.onRequest = undefined;
+  };
+  const rejoin = (heal: () => void) => {
+    heal();
+    return cluster.converge();
+  };
+  const repeat = async (without: "drops" | "joins") => {
+    for (const request of requests.splice(0)) managers.order("POST", path, { ...request, [without]: [] });
+    await world.pass(300, () => markOf(cluster, follower) === "out");
+  };
+  await dropAndRejoin(rejoin);
+  for (const to of [follower, leader]) {
+    await world.reach(CONVERGE_MS, () => {
+      if (cluster.leaderOf(cluster.slots[0]) === to) return undefined;
+      managers.order("POST", "/v1/tables/default/slots/0/failover", { to: to.id });
+      return `${to.host} does not lead`;
+    });
+    await cluster.converge();
+  }
+  await repeat("joins");
+  if (markOf(cluster, follower) !== "member") world.fail("needless drop: a request of an old term has caused it");
+  await dropAndRejoin(rejoin);
+  await dropAndRejoin((heal) => writeBesideAwaited(cluster, heal));
+  await repeat("drops");
+  await finishWithoutLoss(cluster);
+}
+
+/** The metadata is restored from a copy in which a follower that has since been dropped is a member, and the leader is dead. */
+export async function restoredMetadata(cluster: Cluster): Promise<void> {
+  const { world, sets } = cluster;
+  const { data } = world;
+  await world.pass(WARM_UP_MS);
+  const [leader, follower] = replicasOfFirst(cluster);
+  const copy = [...data.entries.values()].filter(({ lease }) => lease === undefined);
+  cutLink(cluster, leader.host, follower.host);
+  await expectWrites(cluster, RESUMED_MS, [0]);
+  await world.pass(world.pick([100, 1000]));
+  FAULTS.killManagers(cluster, leader, 5000);
+  FAULTS.kill(cluster, leader, UNTIL_THE_END_MS);
+  await world.pass(4000);
+  sets.isSuspended = true;
+  data.apply({ compares: [], writes: [...data.entries.keys()].map((key) => ({ kind: "delete", key })) });
+  data.apply({ compares: [], writes: copy.map(({ key, value }) => ({ kind: "put", key, value })) });
+  await world.pass(10_000);
+  sets.isSuspended = false;
+  await expectWait(cluster, leader);
+  await finishWithoutLoss(cluster);
+}
