@@ -283,7 +283,10 @@ export class Cluster {
       if (!node?.takesClients || node.isStopping || !node.agent.isConfirmed) return `${host} is not ready`;
       if (node.agent.current()?.epoch !== state.epoch) return `${host} has an old topology`;
       if (node.plane?.engine.flusher.isFull) return `${host} has not reopened its database after a full disk`;
-      if (node.openCount > 0) return `${host} owes a reply`;
+      if (node.openCount > 0) {
+        const open = this.clients.commands.find((one) => one.node === node && one.reply === undefined);
+        return `${host} owes a reply${open ? ` to a command of ${open.sentMs.toFixed(2)} in slot ${open.slot}` : ""}`;
+      }
       if (node.peering?.peers().some(({ isLinked }) => !isLinked)) return `${host} lacks a link`;
     }
     if (!this.managers.session?.mover.summary?.isBalanced) return "moves are left";

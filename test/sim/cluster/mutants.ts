@@ -3,8 +3,9 @@
 import { present } from "../../../node/base/assert.ts";
 import { FLAG_ABSENT } from "../../../node/engine/cache/cache-entry.ts";
 import { type Patch, patchSources, replaceSources } from "../../support/runner/source-patches.ts";
+import { SYNCHRONOUS_MUTANTS } from "./synchronous/mutants.ts";
 
-interface Mutant extends Patch {
+export interface Mutant extends Patch {
   /** A second patch, for a bug that the product guards against in two files. */
   readonly also?: Patch;
   /** Matches the failures that count as finding the mutant. A mutant that merely crashes proves nothing about the checks. */
@@ -126,7 +127,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "keep-stop-record-after-start": {
     file: "operator/manager/failover/core/complete-followers.ts",
-    edits: [["record?.startId === state.nodes.get(leader)?.startId", "true"]],
+    edits: [["record?.startId === state.nodes.get(of)?.startId", "true"]],
     foundBy: /^(lost write|two entries)/,
     story: "stopOfEverything",
   },
@@ -238,13 +239,13 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "not-hold-read": {
     file: "node/calls/replies/reply-gate.ts",
-    edits: [["if (dependency === NO_DEPENDENCY) return undefined;", "if (dependency % 2 === 0) return undefined;"]],
+    edits: [["if (dependency === NO_DEPENDENCY || ", "if (!isOfWrite(dependency) || "]],
     foundBy: /^(vanished read|stale read|lost write)/,
     story: "consistent/cut",
   },
   "omit-expiry-noop": {
     file: "node/shard/replica/leaderships.ts",
-    edits: [["if (expiredMs > 0) {", "if (false) {"]],
+    edits: [["if (expiredMs === 0) return;", "return;"]],
     foundBy: /^revived key/,
     story: "consistent/expiry",
   },
@@ -390,6 +391,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     ['if (space.remappedIndex > storedIndex) return "late";', ""],
     withoutAssertion('assert(space.remappedIndex <= storedIndex, "the stored slot has the same databases");'),
   ),
+  ...SYNCHRONOUS_MUTANTS,
 };
 
 /**

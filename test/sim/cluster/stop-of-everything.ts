@@ -106,7 +106,7 @@ const COURSES: Readonly<Record<string, Course>> = {
     },
   },
   killedWithMinInSync: {
-    shape: (nodes) => ({ replication: undefined, nodes: Math.max(3, nodes), replicas: 3, minInSyncReplicas: 1 }),
+    shape: (nodes) => ({ replication: undefined, nodes: Math.max(3, nodes), replicas: 3, minInSyncReplicas: 1, fsync: "always" }),
     isHealed: true,
     play: async (cluster) => {
       killManagers(cluster);
@@ -145,7 +145,7 @@ const COURSES: Readonly<Record<string, Course>> = {
     },
   },
   minInSyncRaised: {
-    shape: () => ({ ...WITHOUT_SETS, replicas: 2, minInSyncReplicas: 0 }),
+    shape: () => ({ ...WITHOUT_SETS, replicas: 2, minInSyncReplicas: 0, fsync: "always" }),
     isHealed: false,
     play: async (cluster) => {
       const { world, machines } = cluster;
@@ -197,6 +197,8 @@ export async function stopOfEverything(cluster: Cluster, seed: number): Promise<
   const isWaiting = () => cluster.slots.some((slot) => cluster.leaderOf(slot) === absent);
   await world.pass(TAKEN_OVER_MS, () => !isWaiting());
   await world.pass(3500);
+  // A new manager that hears no other lease voter gives no lease at first, because its metadata may have been restored.
+  if (machines.length === 2) await world.pass(TAKEN_OVER_MS, () => !cluster.managers.session?.liveness.isEarly);
   const { session } = cluster.managers;
   const isReported =
     session?.state && session.leadership.findings(session.state).map(describeFinding).join().includes(absent.host);

@@ -2,6 +2,8 @@
 
 import { present } from "../../../../node/base/assert.ts";
 import { every } from "../../../../node/base/clock.ts";
+import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
+import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
 import { type Cluster, CONVERGE_MS } from "../cluster.ts";
 import { FAULTS } from "../faults.ts";
 import type { Machine } from "../machine.ts";
@@ -148,7 +150,8 @@ export async function followerFailsWithoutManagers(cluster: Cluster): Promise<vo
   if (!write.reply?.startsWith("-NOREPLICAS")) world.fail(`wrong reply: a write got ${write.reply}`);
   await world.reach(CONVERGE_MS, () => (cluster.managers.session ? undefined : "no manager leads"));
   await awaitMark(cluster, follower, "out");
-  await expectWrites(cluster, 100, [0]);
+  // After so long without a manager, a node asks for the topology only every two seconds.
+  await expectWrites(cluster, RESUMED_MS, [0]);
   await finishWithoutLoss(cluster);
 }
 
@@ -163,6 +166,8 @@ export async function becomingSynchronous(cluster: Cluster, seed: number): Promi
   Object.assign(shape, { featureLevel: undefined, replication: undefined });
   cluster.grow(shape.nodes);
   cluster.putTable(shape.replicas);
+  // The manager would raise the level only after ten healthy minutes.
+  void cluster.managers.session?.change((state) => withLevel(state, MAX_FEATURE_LEVEL));
   const isFaulty = seed % 4 >= 2;
   for (let count = isFaulty ? world.pick([1, 2, 3]) : 0; count > 0; count--) {
     const { newest } = invariants;
@@ -171,7 +176,7 @@ export async function becomingSynchronous(cluster: Cluster, seed: number): Promi
   if (isFaulty)
     await FAULTS[world.pick(["kill", "powerCut", "isolate"] as const)](cluster, world.pick(cluster.machines), 3000);
   else await world.pass(500);
-  cluster.sendCommandsEvery(50);
+  cluster.sendCommandsEvery(70);
   await cluster.converge();
   if (!isFaulty)
     expectReplies(

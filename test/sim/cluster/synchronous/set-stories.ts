@@ -21,13 +21,16 @@ import {
 
 /** Restores the link to a follower that is out. As soon as it is awaited, hides that from the leader, and writes without it. */
 async function writeBesideAwaited(cluster: Cluster, heal: () => void): Promise<void> {
+  const { world, clients } = cluster;
   const [leader, follower] = replicasOfFirst(cluster);
   heal();
   await awaitMark(cluster, follower, "awaited");
-  for (const host of [follower.host, ...MANAGER_HOSTS]) cutLink(cluster, leader.host, host);
-  const write = cluster.clients.send(present(leader.node, "a running node"), 0, true);
-  await cluster.world.pass(20);
-  if (hasSucceeded(write)) cluster.world.count("writes beside an awaited follower");
+  cutLink(cluster, leader.host, follower.host);
+  const repairs = MANAGER_HOSTS.map((host) => cutLink(cluster, leader.host, host));
+  const write = clients.send(present(leader.node, "a running node"), 0, true);
+  await world.pass(20);
+  if (hasSucceeded(write)) world.count("writes beside an awaited follower");
+  world.clock.after(100, () => repairs.map((repair) => repair()));
 }
 
 /** The only follower is out or awaited, and then the leader dies or loses its disk. The slot must wait. */

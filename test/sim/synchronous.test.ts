@@ -1,0 +1,20 @@
+/** Tests what synchronous tables guarantee, in simulated clusters (test/sim/cluster/synchronous). */
+
+import { expect, test } from "vitest";
+import { budget, hangLimitMs, seedOr } from "../support/random-budget.ts";
+import { runJob } from "./cluster/jobs.ts";
+import { SYNCHRONOUS, SYNCHRONOUS_STORIES } from "./cluster/synchronous/scenarios.ts";
+
+const first = seedOr(1);
+
+test(`synchronous tables lose no acknowledged write, and recover in time (seeds from ${first})`, {
+  timeout: hangLimitMs(),
+}, async () => {
+  // Seven rounds give each story all its kinds of fault.
+  const count = Math.max(2 * SYNCHRONOUS_STORIES.length, budget(7 * SYNCHRONOUS_STORIES.length));
+  const results = await Array.fromAsync(runJob({ first, count, story: SYNCHRONOUS }));
+  expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
+  expect(results.flatMap(({ counts }) => Object.keys(counts))).toEqual(
+    expect.arrayContaining(["failovers", "hand-overs", "drops", "writes beside an awaited follower"]),
+  );
+});
