@@ -157,7 +157,7 @@ export class ManagerAgent implements Service, TopologySource {
   #heartbeatMs = DEFAULT_HEARTBEAT_MS;
   #poll = new AbortController();
   #sequence = 0;
-  #wasBehind = false;
+  #differed = false;
   #wantsFull = true;
   #registering: Promise<void> | undefined;
   /** The local tables whose ids now belong to other tables. Their data is kept, but not served. */
@@ -322,13 +322,14 @@ export class ManagerAgent implements Service, TopologySource {
   }
 
   /**
-   * Restarts the long poll for the topology if two heartbeat replies in a row have a newer epoch than this node.
-   * The poll should have delivered that epoch by then, so the polled manager must be hanging or no longer leading.
+   * Restarts the long poll for the topology if two heartbeat replies in a row have another epoch than this node.
+   * By then the poll should have delivered a newer epoch, or shown that the metadata were restored and need this node's topology.
+   * So the polled manager must be hanging or no longer leading.
    */
   #watchPoll(epoch: number): void {
-    const isBehind = epoch > (this.#topology?.epoch ?? 0);
-    if (isBehind && this.#wasBehind) this.#poll.abort();
-    this.#wasBehind = isBehind;
+    const differs = epoch !== (this.#topology?.epoch ?? 0);
+    if (differs && this.#differed) this.#poll.abort();
+    this.#differed = differs;
   }
 
   #changedPositions(isFull: boolean): ReplicaPosition[] {
