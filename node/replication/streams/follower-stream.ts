@@ -54,6 +54,11 @@ const STEPPED_FROM_BYTES = 2 * 1024 * 1024;
 /** The backoff for reopening a stream. It starts short, because the leader may be just about to learn its role. */
 const RETRY: BackoffOptions = { initialMs: 20, maxMs: 2000 };
 /**
+ * In a slot with set members, refusals raise the backoff only to this attempt number, which is a third of a second.
+ * Once the leader has its role, its writes wait for the stream, and it would soon have this follower dropped.
+ */
+const MAX_REFUSED_ATTEMPTS = 4;
+/**
  * After a learner's copy fails, its retry backoff jumps to this attempt number, which skips the shortest delays.
  * Otherwise, one brief problem could fail three copies in quick succession, and look like a lasting failure.
  */
@@ -381,6 +386,7 @@ export class FollowerStream {
     this.unledSinceMs =
       message.code === "notLeader" ? (this.unledSinceMs ?? this.#host.clock.monotonicMs()) : undefined;
     this.#host.logger.debug({ table: this.log.table, slot: this.log.slot, ...message }, "the leader refused a stream");
+    if (this.log.hasSetMembers) this.#attempts = Math.min(this.#attempts, MAX_REFUSED_ATTEMPTS);
     this.#leaveStream();
     this.#retryLater();
   }
