@@ -106,7 +106,13 @@ const COURSES: Readonly<Record<string, Course>> = {
     },
   },
   killedWithMinInSync: {
-    shape: (nodes) => ({ replication: undefined, nodes: Math.max(3, nodes), replicas: 3, minInSyncReplicas: 1, fsync: "always" }),
+    shape: (nodes) => ({
+      replication: undefined,
+      nodes: Math.max(3, nodes),
+      replicas: 3,
+      minInSyncReplicas: 1,
+      fsync: "always",
+    }),
     isHealed: true,
     play: async (cluster) => {
       killManagers(cluster);

@@ -8,8 +8,8 @@
  * 6. The rules of `History` and `ReplicaWatch` hold.
  */
 
-import { hasSetMembers } from "../../../../node/meta/topology/in-sync-set.ts";
 import { isSameSlot } from "../../../../node/meta/topology/delta.ts";
+import { hasSetMembers } from "../../../../node/meta/topology/in-sync-set.ts";
 import type { SlotAssignment, Topology } from "../../../../node/meta/topology/topology.ts";
 import { votersOf } from "../../../../node/meta/topology/voters.ts";
 import type { Promised } from "../../../../node/shard/replica/replica-log.ts";
@@ -147,7 +147,12 @@ export class ConsistentInvariants {
     // The manager raises the term by `TERM_LEAP` when the table starts to become consistent.
     // A further leap therefore reveals a failover before the table's first election.
     const leapCount = Math.floor((slot.term - earlier.term) / TERM_LEAP);
-    if (mayLose && slot.consensus === "joining" && !slot.acceptsLoss && leapCount > Number(earlier.consensus === undefined))
+    if (
+      mayLose &&
+      slot.consensus === "joining" &&
+      !slot.acceptsLoss &&
+      leapCount > Number(earlier.consensus === undefined)
+    )
       this.excuse ??= "a failover before its first election";
     if (earlier.consensus === undefined || slot.consensus === undefined || slot.acceptsLoss) return;
     const idsOf = (one: SlotAssignment) => new Set(votersOf(one).map(({ id }) => id));

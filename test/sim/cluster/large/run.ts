@@ -41,7 +41,9 @@ const large: LargeRun = {
   isReported: true,
 };
 const first = readCount("FIRST", 1);
-process.stdout.write(`${nodes} nodes in 3 zones, ${large.slots} slots, ${large.consistency === "Consistent" ? "Consistent" : "Synchronous"}, seed ${first}\n`);
+process.stdout.write(
+  `${nodes} nodes in 3 zones, ${large.slots} slots, ${large.consistency === "Consistent" ? "Consistent" : "Synchronous"}, seed ${first}\n`,
+);
 for await (const { failure, figures, counts } of runJob({ first, count: 1, large, isTraced: !!process.env.TRACE })) {
   const lines = [
     Object.entries(counts)

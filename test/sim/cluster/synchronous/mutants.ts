@@ -65,13 +65,19 @@ export const SYNCHRONOUS_MUTANTS: Readonly<Record<string, Mutant>> = {
   "lead-as-suspect-follower": {
     file: "operator/manager/in-sync/core/promotion.ts",
     edits: [["isIntact(replica, observed) &&", "observed.isAlive(replica.node) &&"]],
-    also: { file: "node/replication/core/candidacy.ts", edits: [["isSetMember === true && !isSuspect", "isSetMember === true"]] },
+    also: {
+      file: "node/replication/core/candidacy.ts",
+      edits: [["isSetMember === true && !isSuspect", "isSetMember === true"]],
+    },
     foundBy: UNSAFE,
     story: "synchronous/lateLeader",
   },
   "lead-as-former-leader": {
     file: "node/replication/replicas/suspect-replicas.ts",
-    edits: [[" && before?.term === last.term", ""], [" && term <= last.term + 1", ""]],
+    edits: [
+      [" && before?.term === last.term", ""],
+      [" && term <= last.term + 1", ""],
+    ],
     foundBy: UNSAFE,
     story: "synchronous/unsyncedSuccessor",
   },
@@ -89,7 +95,10 @@ export const SYNCHRONOUS_MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "confirm-slot-by-slot": {
     file: "node/replication/in-sync/sync-leaders.ts",
-    edits: [["{ table, others, isTogether }: Wanted", "{ table, slot, others, isTogether }: Wanted"], ["isTogether ? ", "isTogether ? [table, slot].join() : false ? "]],
+    edits: [
+      ["{ table, others, isTogether }: Wanted", "{ table, slot, others, isTogether }: Wanted"],
+      ["isTogether ? ", "isTogether ? [table, slot].join() : false ? "],
+    ],
     foundBy: /^(lost write|vanished read|half a transaction)/,
     story: "transactions",
   },
