@@ -49,7 +49,11 @@ export function specifyProcesses(
     const identity = ["--prefix", `/pika/local/${plan.cluster}`, "--secret-file", state.secretFile];
     if (clusterId !== undefined) identity.push("--rebuild-cluster-id", clusterId);
     // No plan holds a level that is too low. So if the stored spec does, the user has since changed the manifest.
-    return { name, group: MANAGER_GROUP, args: ["manager", ...flags, ...store, ...identity, "--raise-held-level"] };
+    return {
+      name,
+      group: MANAGER_GROUP,
+      args: ["manager", ...flags, ...store, ...identity, "--raise-held-level", "true"],
+    };
   });
   const all = [...plan.nodes, ...plan.leaving];
   const memoryBytes = shareMemory(measurePlace().memoryBytes, all.length);

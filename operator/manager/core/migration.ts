@@ -37,7 +37,7 @@ export function findHeldLevelFault(heldLevel: number | undefined): string | unde
   return (
     `the stored spec holds the cluster at feature level ${heldLevel}, and this version needs level ${MIN_FEATURE_LEVEL}; ` +
     "nothing was changed, so the former version can still run the cluster. To upgrade with no way back, " +
-    `remove spec.featureLevel or set it to ${MIN_FEATURE_LEVEL}, and start the managers with --raise-held-level`
+    `remove spec.featureLevel or set it to ${MIN_FEATURE_LEVEL}, and start the managers with --raise-held-level true`
   );
 }
 
