@@ -253,6 +253,7 @@ describe("forwarded stream reads", () => {
     await write("XGROUP CREATE s g $ MKSTREAM");
     const reader = await wait("XREADGROUP GROUP g c BLOCK 0 STREAMS s >");
     own.links.cut();
-    await reader.expect("-ERR outcome unknown");
+    await reader.closed();
+    expect(reader.received).toBe("");
   });
 });

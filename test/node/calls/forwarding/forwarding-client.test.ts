@@ -80,13 +80,14 @@ describe("when the link to the leader breaks", () => {
     expect(client.received).toMatch(/^-TRYAGAIN /);
   });
 
-  it("a blocked pop ends with an error, but a WATCH stays valid", async () => {
+  it("a blocked pop ends with a closed connection, but a WATCH stays valid", async () => {
     const { own, links, client, atLeader } = await start();
     await client.send(command("WATCH", "a")).expect("+OK\r\n");
     const blocked = (await own.client(1)).send(command("BLPOP", "l", 0));
     await waitFor(() => links.arrived.length === 1);
     links.cut();
-    await blocked.expect("-ERR outcome unknown");
+    await blocked.closed();
+    expect(blocked.received).toBe("");
     await client.send(EXEC_SET).expect("+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
     await atLeader.send(command("RPUSH", "l", 1) + command("EXISTS", "l", "a")).expect(":1\r\n:2\r\n");
   });
@@ -105,7 +106,8 @@ describe("forwarded commands that the node stops waiting for", () => {
     await atLeader.send(command("SET", "a", "new")).expect("+OK\r\n");
     peer?.abandon((call) => call.kind === "command" && call.argv.text(1) !== "kept", "a test");
     await client.expect("-ERR outcome unknown");
-    await blocked.expect("-ERR outcome unknown");
+    await blocked.closed();
+    expect(blocked.received).toBe("");
     release();
     await kept.expect(":1\r\n");
     // The abandoned GET was sent again. The late reply to its first attempt is nil, and must be ignored.

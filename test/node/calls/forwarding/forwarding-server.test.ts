@@ -26,7 +26,8 @@ class RecordingLink {
   hasLargeRoom = true;
   isHeld = false;
 
-  send(_name: string, id: number, message: ForwardReply | ForwardRunReply | WatchMade): void {
+  send(name: string, id: number, message: ForwardReply | ForwardRunReply | WatchMade): void {
+    if (name === "goodbye") return;
     const texts = this.answers.get(id) ?? [];
     this.messageCount++;
     if ("watchId" in message) texts.push(String(message.watchId));
@@ -121,12 +122,14 @@ test("a node that has its replicas but does not know its tables yet refuses forw
 });
 
 test("a stopping node answers the commands that it has executed, and refuses the rest", async () => {
-  const { run, forward, stall, serving } = await start();
+  const { run, forward, stall, serving, link } = await start();
   const executed = run(["INCR b"], [1]);
   const blocked = forward(["BLPOP c 0"], { lane: 2 });
   stall();
   const waiting = run(["INCR b", "INCR b"], [3, 3]);
-  await serving.stop();
+  const stopped = serving.stop();
+  serving.handlers.goodbyeReply(link);
+  await stopped;
   expect([executed, blocked, waiting]).toEqual([[":1"], ["refused"], ["refused", "refused"]]);
   await expectAnswers(run(["INCR b"], [4]), ["refused"]);
 });

@@ -1,0 +1,437 @@
+/** Tests what waits for the confirmation of a synchronous table's writes, as clients see it. */
+
+import { describe, expect, it } from "vitest";
+import { present } from "../../../../node/base/assert.ts";
+import {
+  NO_REPLICAS,
+  UNCOMMITTED_READ,
+  UNCOMMITTED_WRITE,
+  UNREPLICATED_WRITE,
+} from "../../../../node/calls/replies/refusals.ts";
+import { listLogEnds } from "../../../../node/member/insight/log-ends.ts";
+import { tableId } from "../../../../node/meta/ids.ts";
+import { failoverWaitMsOf } from "../../../../node/meta/lease-rules.ts";
+import { TERM_LEAP } from "../../../../operator/manager/consensus/core/majorities.ts";
+import { command } from "../../../support/clients/resp-client.ts";
+import { markedReplicas, SyncNodes } from "../../../support/nodes/sync-nodes.ts";
+import { waitFor } from "../../../support/wait-for.ts";
+
+const STALL_MS = failoverWaitMsOf(undefined) + 500;
+const UNKNOWN = `-${UNCOMMITTED_WRITE}\r\n`;
+const POPPED = "*2\r\n$1\r\nb\r\n$1\r\nx\r\n";
+const SPREAD = { leaders: undefined };
+/** A table with `minInSyncReplicas` before it has an in-sync set. */
+const COUNTED = { marks: ["out", "out"], table: { synchrony: undefined, minInSyncReplicas: 1 } } as const;
+
+const WRITES: readonly (readonly [string, string])[] = [
+  ["INCR b\r\nSTRLEN b\r\nINCR a\r\nPING\r\nEXISTS c\r\nINCR a\r\n", ":1\r\n:1\r\n:1\r\n+PONG\r\n:0\r\n:2\r\n"],
+  ["MULTI\r\nINCR b\r\nPING\r\nEXEC\r\n", "*2\r\n:2\r\n+PONG\r\n"],
+  ["MSET a 1 b 1\r\n", "+OK\r\n"],
+  [command("EVAL", "return redis.call('incr', KEYS[1])", 1, "b"), ":2\r\n"],
+  [
+    `${command("SET", "c", "x".repeat(100_000))}GET c\r\nINCR b\r\n`,
+    `+OK\r\n$100000\r\n${"x".repeat(100_000)}\r\n:3\r\n`,
+  ],
+  ["FLUSHDB\r\n", "+OK\r\n"],
+  [command("RPUSH", "b", ...new Array(20_000).fill("x")), ":20000\r\n"],
+];
+const withoutQueued = (text: string) => text.replace(/^\+OK\r\n(\+QUEUED\r\n)+/, "");
+
+/** Sends each read on its own connection. Returns those that are answered before the held acknowledgements are released. */
+async function listAnswered(cluster: SyncNodes, reads: readonly string[]): Promise<string[]> {
+  const clients = reads.map(() => cluster.client());
+  await Promise.all(clients.map((client) => client.call("PING")));
+  const answered: string[] = [];
+  const replies = reads.map((read, i) => clients[i]?.askAll(read.split("; ")).then(() => answered.push(read)));
+  await cluster.settle();
+  await cluster.pass(20);
+  const early = reads.filter((read) => answered.includes(read));
+  cluster.releaseAcks();
+  await cluster.finish(Promise.all(replies));
+  return early;
+}
+
+describe.each([0, 2])("a client of node %i", (node) => {
+  it.each([
+    ["a Together table", {}],
+    ["a Spread table", { table: SPREAD }],
+    ["a table that counts minInSyncReplicas", COUNTED],
+  ])("gets no reply before both the leader's sync and the follower's acknowledgement, in %s", async (_, options) => {
+    const cluster = await SyncNodes.open(options);
+    const { files } = cluster.leader;
+    for (const [i, [asked, replies]] of WRITES.entries()) {
+      const releases = [() => files.releaseSyncs(), () => cluster.releaseAcks()];
+      if ((i + node / 2) % 2 === 1) releases.reverse();
+      files.holdsSyncs = true;
+      cluster.holdAcks();
+      const client = await cluster.write(cluster.client(node), asked);
+      releases[0]?.();
+      await cluster.settle();
+      expect(withoutQueued(client.received), asked.slice(0, 20)).toBe("");
+      releases[1]?.();
+      await client.until(() => withoutQueued(client.received) === replies);
+    }
+  });
+
+  it("gets `outcome unknown` and then NOREPLICAS once nothing is confirmed for too long, while other reads go on", async () => {
+    const cluster = await SyncNodes.open();
+    const client = cluster.client(node);
+    await client.send("SET a 1\r\n").expect("+OK\r\n");
+    cluster.holdAcks();
+    await cluster.write(client, "INCR b\r\n");
+    await cluster.write(client, "INCR b\r\n".repeat(9));
+    await waitFor(() => cluster.log(0).last.index === 11);
+    cluster.releaseOneAck();
+    await client.expect(":1\r\n");
+    await cluster.pass(STALL_MS);
+    await client.expect(UNKNOWN.repeat(9));
+    await client.send("INCR c\r\nGET a\r\n").expect(`-${NO_REPLICAS}\r\n$1\r\n1\r\n`);
+    await client.send("MULTI\r\nINCR c\r\nEXEC\r\n").until(() => client.received.includes(NO_REPLICAS));
+    await cluster.client().send("GET b\r\n").expect(`-${UNCOMMITTED_READ}\r\n`);
+    cluster.mark(["member", "out"]);
+    await cluster.settle();
+    await cluster.client(node).send("INCR b\r\nINCR c\r\n").expect(":11\r\n:1\r\n");
+  });
+
+  it("gets the element of a woken BLPOP only after both the acknowledgement and a valid lease", async () => {
+    const cluster = await SyncNodes.open();
+    const { lease } = cluster.leader.plane.replicas;
+    const client = cluster.client(node).send("BLPOP b 0\r\n");
+    await cluster.settle();
+    cluster.holdAcks();
+    await cluster.write(cluster.client(), "RPUSH b x\r\n");
+    await waitFor(() => cluster.log(0, 1).last.index === 3);
+    lease.set(Number.NEGATIVE_INFINITY);
+    cluster.releaseAcks();
+    await cluster.settle();
+    expect(client.received).toBe("");
+    lease.set(Number.POSITIVE_INFINITY);
+    await client.expect(POPPED);
+  });
+
+  it.each([1, TERM_LEAP])("keeps its held write and its blocked pop when the term rises by %i", async (rise) => {
+    const cluster = await SyncNodes.open();
+    const worker = cluster.client(node).send("BLPOP b 0\r\n");
+    cluster.holdAcks();
+    const client = await cluster.write(cluster.client(node), "INCR a\r\n");
+    cluster.change(({ term }) => ({ term: term + rise }));
+    await cluster.passUntil(() => cluster.log(0).last.term === 1 + rise);
+    cluster.releaseAcks();
+    await cluster.finish(client.expect(":1\r\n"));
+    client.send("RPUSH b x\r\n");
+    await cluster.finish(worker.expect(POPPED));
+  });
+});
+
+it("a reply waits for each awaited follower and each member, but not for a follower that is out", async () => {
+  const cluster = await SyncNodes.open({ marks: ["member", "member", 5] });
+  const client = cluster.client();
+  for (const late of [1, 2]) {
+    cluster.holdAcks((node) => node === late);
+    await cluster.write(client, "INCR b\r\n");
+    expect(client.received).toBe("");
+    cluster.releaseAcks();
+    await client.expect(`:${late}\r\n`);
+  }
+  cluster.holdAcks((node) => node === 2);
+  await cluster.write(client, "INCR b\r\n");
+  cluster.mark(["member", "member", "out"]);
+  await client.expect(":3\r\n");
+  await client.send("INCR b\r\n").expect(":4\r\n");
+});
+
+it("in a Together table, a write waits for earlier turns in other slots, but not for later ones", async () => {
+  const cluster = await SyncNodes.open();
+  cluster.holdAcks();
+  const first = await cluster.write(cluster.client(), "INCR b\r\n");
+  const second = await cluster.write(cluster.client(), "MSET a 1 b 1\r\n");
+  const third = await cluster.write(cluster.client(), "INCR b\r\n");
+  cluster.holdAcks((_, slot) => slot !== 0);
+  await first.expect(":1\r\n");
+  await cluster.settle();
+  expect([second.received, third.received]).toEqual(["", ""]);
+  cluster.releaseAcks();
+  await third.expect(":2\r\n");
+});
+
+describe("while a write is unconfirmed", () => {
+  it.each([
+    ["a Together table", {}],
+    ["a Spread table", { table: SPREAD }],
+  ])("only the reads of its key, scans and scripts wait, in %s", async (_, options) => {
+    const cluster = await SyncNodes.open(options);
+    await cluster.client().call("MSET a 1 {b}1 1");
+    cluster.holdAcks();
+    await cluster.write(cluster.client(), "SET b 1\r\n");
+    const free = ["GET a", "GET {b}1", "TTL {b}2", "MGET a {b}1", "MULTI; GET {b}1; EXEC", "WATCH a", "PING"];
+    const held = ["GET b", "EXISTS b", "MGET a b", "MULTI; GET b; EXEC", "LCS {b}1 b", "TYPE b", "SET b 2 NX"];
+    const scans = ["DBSIZE", "KEYS *", "SCAN 0 COUNT 1000", "EVAL_RO return(redis.call('get','b')) 1 {b}1"];
+    const answered = await listAnswered(cluster, [...free, ...held, ...scans]);
+    expect(answered).toEqual(free);
+  });
+
+  it("the reads of a large value wait, although the write has changed only a few bytes in one of its pages", async () => {
+    const cluster = await SyncNodes.open();
+    const client = cluster.client();
+    const names = Array.from({ length: 3000 }, (_, i) => `name${i}`);
+    const filled = await client.pipeline(
+      ["SET", "string", "x".repeat(300_000)],
+      ["RPUSH", "list", ...names],
+      ["HSET", "hash", ...names.flatMap((name) => [name, "1"])],
+      ["ZADD", "zset", ...names.flatMap((name) => ["1", name])],
+      ["JSON.SET", "json", "$", JSON.stringify(Object.fromEntries(names.map((name) => [name, "1".repeat(100)])))],
+      ...names.slice(0, 500).map((name, i) => ["XADD", "stream", `1-${i + 1}`, name, "1".repeat(100)]),
+      ["XGROUP", "CREATE", "stream", "g", "0"],
+      ["XREADGROUP", "GROUP", "g", "c", "STREAMS", "stream", ">"],
+    );
+    expect(JSON.stringify(filled)).not.toContain('"error"');
+    for (const [write, read] of [
+      ["SETRANGE string 100000 y", "GETRANGE string 100000 100000"],
+      ["SETBIT string 900000 1", "GET string"],
+      ["LSET list 1500 other500", "LINDEX list 1500"],
+      ["HINCRBY hash name1500 1", "HGET hash name1500"],
+      ["ZINCRBY zset 1 name1500", "ZSCORE zset name1500"],
+      [`JSON.SET json $.name1500 '"${"2".repeat(100)}"'`, "JSON.GET json $.name1500"],
+      ["XCLAIM stream g c 0 1-250 RETRYCOUNT 7", "XPENDING stream g - + 500"],
+    ] as const) {
+      cluster.holdAcks();
+      await cluster.write(cluster.client(), `${write}\r\n`);
+      expect(await listAnswered(cluster, [read, "GET other"])).toEqual(["GET other"]);
+    }
+  });
+
+  it.each(["FLUSHDB", "FLUSHALL", "SWAPDB 0 1", "DEL b", "RENAME b c"])("a read waits after %s", async (write) => {
+    const cluster = await SyncNodes.open();
+    await cluster.client().call("SET b 1");
+    cluster.holdAcks();
+    await cluster.write(cluster.client(), `${write}\r\n`);
+    expect(await listAnswered(cluster, ["GET b"])).toEqual([]);
+  });
+
+  it("keyspace events, a script's messages and invalidations wait", async () => {
+    const cluster = await SyncNodes.open();
+    const [listener, writer] = [cluster.client(), cluster.client()];
+    await writer.call("CONFIG SET notify-keyspace-events KA");
+    await listener.askAll(["HELLO 3", "CLIENT TRACKING ON", "GET b", "PSUBSCRIBE *"]);
+    cluster.holdAcks();
+    const script = "redis.call('set', KEYS[1], 1) redis.call('publish', 'news', 1)";
+    await cluster.write(cluster.client(), command("EVAL", script, 1, "b"));
+    expect(listener.pushes).toEqual([]);
+    cluster.releaseAcks();
+    await waitFor(() => listener.pushes.length === 3);
+  });
+
+  it("it reaches neither the database nor a named backup", async () => {
+    const cluster = await SyncNodes.open();
+    const { plane } = cluster.leader;
+    const space = present(plane.engine.slot(tableId(1), 0), "the slot");
+    const positions = () => [
+      plane.engine.durableIndex(space),
+      listLogEnds([cluster.log(0)], [tableId(1)]).slots[0]?.[3],
+    ];
+    await cluster.client().call("SET b 1");
+    await plane.save();
+    cluster.holdAcks();
+    await cluster.write(cluster.client(), "SET b 2\r\n");
+    const saved = plane.save();
+    await cluster.pass(500);
+    expect(positions()).toEqual([2, 2]);
+    const snapshot = await cluster.log(0).openSnapshot(1);
+    expect(snapshot.position.index).toBe(2);
+    await snapshot.close();
+    cluster.releaseAcks();
+    await cluster.finish(saved);
+    expect(positions()).toEqual([3, 3]);
+  });
+});
+
+it("a command that stages a large value gets NOREPLICAS once nothing is confirmed for too long", async () => {
+  const cluster = await SyncNodes.open();
+  const client = cluster.client();
+  await cluster.finish(client.call("SETRANGE b 24000000 x"));
+  cluster.holdAcks();
+  const before = cluster.leader.entryCount;
+  const copied = client.call("BITOP NOT c b");
+  await cluster.passUntil(() => cluster.leader.entryCount > before + 8);
+  await cluster.pass(STALL_MS);
+  expect(await cluster.finish(copied)).toEqual({ error: NO_REPLICAS });
+});
+
+it("a read that finds its key expired waits for an entry with a later time", async () => {
+  const cluster = await SyncNodes.open();
+  await cluster.client().call("SET b 1 PX 50");
+  cluster.clock.stall(60);
+  cluster.holdAcks();
+  const client = await cluster.write(cluster.client(), "GET b\r\n");
+  expect(client.received).toBe("");
+  cluster.releaseAcks();
+  await client.expect("$-1\r\n");
+});
+
+it("a new leader shows nothing before the first entry of its term is confirmed in every slot", async () => {
+  const cluster = await SyncNodes.open();
+  await cluster.client().call("SET b 1");
+  cluster.holdAcks();
+  cluster.change(() => ({ term: 2 }));
+  await cluster.passUntil(() => [0, 1, 2, 3].every((slot) => cluster.log(slot, 1).last.term === 2));
+  expect(await listAnswered(cluster, ["GET b", "GET a"])).toEqual([]);
+});
+
+it("after a failed log write, the leader confirms the earlier and the later writes", async () => {
+  const cluster = await SyncNodes.open();
+  const { files, plane } = cluster.leader;
+  cluster.holdAcks();
+  const earlier = await cluster.write(cluster.client(), "INCR b\r\n");
+  files.freeBytes = 0;
+  expect(await cluster.client().call(["APPEND", "b", "0".repeat(10_000)])).toEqual({
+    error: expect.stringMatching(/^MISCONF/),
+  });
+  files.freeBytes = Number.POSITIVE_INFINITY;
+  await cluster.passUntil(() => plane.executors.find(tableId(1), 0)?.isServing === true);
+  expect(await listAnswered(cluster, ["GET b"])).toEqual([]);
+  await earlier.expect(":1\r\n");
+  await cluster.finish(waitFor(async () => (await cluster.client().call("INCR b")) === 2));
+  cluster.nodes.complaints.length = 0;
+});
+
+describe("a held write", () => {
+  it.each([false, true])(
+    "fails when another node takes its slot over (the slot's followers have changed meanwhile: %s)",
+    async (hasChanged) => {
+      const cluster = await SyncNodes.open({ table: SPREAD });
+      cluster.holdAcks();
+      const client = await cluster.write(cluster.client(), "INCR b\r\n");
+      if (hasChanged) cluster.mark(["member", "member", "out"]);
+      await cluster.settle();
+      cluster.change(() => ({ term: 2, leader: 1 }));
+      await cluster.finish(client.expect(UNKNOWN));
+    },
+  );
+
+  it("is answered as soon as it is acknowledged, although its slot's followers have changed meanwhile", async () => {
+    const cluster = await SyncNodes.open({ table: SPREAD });
+    cluster.holdAcks();
+    const client = await cluster.write(cluster.client(), "INCR b\r\n");
+    cluster.mark(["member", "member", "out"]);
+    await cluster.settle();
+    expect(client.received).toBe("");
+    cluster.releaseAcks();
+    await client.expect(":1\r\n");
+  });
+
+  it("is answered when its table becomes asynchronous", async () => {
+    const cluster = await SyncNodes.open();
+    cluster.holdAcks();
+    const client = await cluster.write(cluster.client(), "INCR b\r\n");
+    cluster.mark(["out", "out"], { synchrony: undefined });
+    await client.expect(":1\r\n");
+  });
+
+  it("is answered after the first election when its table becomes consistent", async () => {
+    const cluster = await SyncNodes.open({ marks: ["member", "member", "member"] });
+    cluster.holdAcks();
+    const client = await cluster.write(cluster.client(), "INCR b\r\n");
+    const consistent = { consistency: "Consistent", replicas: 3, synchrony: undefined } as const;
+    cluster.change(({ term }) => ({ consensus: "joining", term: term + TERM_LEAP }), consistent);
+    await cluster.passUntil(() => cluster.log(0).last.term > 1);
+    expect(client.received).toBe("");
+    cluster.releaseAcks();
+    await cluster.finish(client.expect(":1\r\n"));
+  });
+});
+
+it("a leader does not step down before the no-op of a read that found its key expired is confirmed", async () => {
+  const cluster = await SyncNodes.open();
+  const client = cluster.client();
+  await client.call("SET b 1 PX 100000");
+  let hasSteppedDown = false;
+  Object.assign(present(cluster.nodes.managers[0], "the leader's managers"), {
+    reportSteppedDown: async () => {
+      hasSteppedDown = true;
+      return true;
+    },
+    // The manager's answer arrives in the same turn as the read.
+    askGrant: async () => {
+      const { calls } = cluster.leader;
+      cluster.clock.stall(100_001);
+      const read = Promise.withResolvers<number>();
+      const { attempt } = calls.local;
+      calls.local.attempt = (...parts) => {
+        read.resolve(600);
+        return attempt.apply(calls.local, parts);
+      };
+      client.send("GET b\r\n");
+      return await read.promise;
+    },
+  });
+  cluster.change(({ replicas }) => ({ successor: present(replicas[1], "the follower").id }));
+  await client.expect("$-1\r\n");
+  await cluster.passUntil(() => hasSteppedDown);
+  expect(cluster.log(0, 1).last).toEqual(cluster.log(0).last);
+});
+
+it("writes wait for a slot's first members, unless the table was asynchronous before", async () => {
+  const cluster = await SyncNodes.open({ marks: ["out", "out"], table: { synchrony: "joining" } });
+  const client = cluster.client();
+  await client.send("INCR b\r\n").expect(":1\r\n");
+  cluster.mark(["out", "out"], { synchrony: "on" });
+  await cluster.settle();
+  client.send("INCR b\r\n");
+  await cluster.pass(200);
+  expect(await cluster.client().call("GET b")).toBe("1");
+  cluster.mark(["member", "out"]);
+  await client.expect(":2\r\n");
+});
+
+describe("with minInSyncReplicas", () => {
+  const table = { minInSyncReplicas: 1 };
+
+  it.each([true, false])(
+    "pipelined writes share one short wait before NOREPLICAS (a member joins: %s)",
+    async (joins) => {
+      const cluster = await SyncNodes.open({ marks: ["member", "out"], table });
+      const client = cluster.client().send("INCR b\r\nINCR a\r\nEXISTS b\r\n");
+      await cluster.pass(100);
+      if (joins) cluster.mark(["member", "member"]);
+      else await cluster.pass(2200);
+      await client.expect(joins ? ":1\r\n".repeat(3) : `${`-${NO_REPLICAS}\r\n`.repeat(2)}:0\r\n`);
+    },
+  );
+
+  it("a transaction is refused while one of its slots lacks members, but writes to its other slots succeed", async () => {
+    const cluster = await SyncNodes.open({ table });
+    cluster.change((slot, number) => (number === 3 ? { replicas: markedReplicas(slot, 3, ["member", "out"]) } : {}));
+    await cluster.settle();
+    await cluster.finish(cluster.client().send("MSET a 5 b 5\r\n").expect(`-${NO_REPLICAS}\r\n`));
+    await cluster.client().send("INCR b\r\n").expect(":1\r\n");
+  });
+
+  it("a held write gets `outcome unknown` if its only follower is dropped", async () => {
+    const cluster = await SyncNodes.open({ table });
+    cluster.holdAcks();
+    const client = await cluster.write(cluster.client(), "INCR b\r\n");
+    cluster.mark(["member", "out"]);
+    await client.expect(`-${UNREPLICATED_WRITE}\r\n`);
+  });
+
+  it("but without a set, a write waits beyond its timeout as long as the follower is known to be busy", async () => {
+    const cluster = await SyncNodes.open(COUNTED);
+    const { blocked } = cluster.leader.peering.replication.setChanges.owed;
+    blocked.probe = async () => true;
+    cluster.holdAcks();
+    const client = await cluster.write(cluster.client(), "INCR b\r\n");
+    await cluster.write(client, "INCR b\r\n");
+    await cluster.pass(STALL_MS + 2000);
+    cluster.releaseOneAck();
+    await client.expect(":1\r\n");
+    blocked.probe = async () => false;
+    await cluster.pass(2 * STALL_MS);
+    await client.expect(UNKNOWN);
+  });
+
+  it("but without a set, writes get NOREPLICAS once no follower is streaming", async () => {
+    const cluster = await SyncNodes.open(COUNTED);
+    await cluster.finish(cluster.nodes.stopNode(cluster.nodes.node(1)));
+    await cluster.finish(cluster.client().send("INCR b\r\nEXISTS b\r\n").expect(`-${NO_REPLICAS}\r\n:0\r\n`));
+  });
+});
