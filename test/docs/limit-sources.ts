@@ -90,8 +90,8 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "whose table is within its share": ["STARVING_MS", "MIN_STALLED_BYTES"],
 
   // Waiting
-  "wait for a leader, or": ["routes: FAILOVER_WAIT_MS", "routes: HOLD_MS"],
-  "for missing followers": ["FOLLOWERS_WAIT_MS"],
+  "wait for a leader, or": ["lease-rules: FAILOVER_WAIT_MS", "routes: HOLD_MS"],
+  "for `minInSyncReplicas` followers": ["FOLLOWERS_WAIT_MS"],
 
   // Time of each table
   "Tables *compete*": ["CONTENDED_MS"],
