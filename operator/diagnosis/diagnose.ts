@@ -28,7 +28,7 @@ import { findCrowding, findOverload, findUnevenRanges } from "./rules/load.ts";
 import { findDrainsAndEvictions, findOutages } from "./rules/nodes.ts";
 import { findColocations, findMoveBlockers, findUnevenNodes } from "./rules/placement.ts";
 import { findSaturatedDisks } from "./rules/saturated-disks.ts";
-import { findSlotFaults } from "./rules/slots.ts";
+import { findSingleCopies, findSlotFaults } from "./rules/slots.ts";
 import { findSlowDisks } from "./rules/slow-disks.ts";
 import { findStandbyFaults } from "./rules/standbys.ts";
 import { findFragility, findModeChanges, findQuotas, findRestores } from "./rules/tables.ts";
@@ -37,6 +37,7 @@ import { nameTables } from "./wording.ts";
 /** Rules that run for the cluster, and again for each table with only that table and its nodes. */
 export const SHARED_RULES: readonly Rule[] = [
   findSlotFaults,
+  findSingleCopies,
   findOutages,
   findFailingCopies,
   findDiskFaults,

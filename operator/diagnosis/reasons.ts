@@ -228,6 +228,14 @@ const ROWS = {
     manual: "operations/troubleshoot.md#pikaslotsunderreplicated",
     meaning: "Some slots are served, but have a replica that is missing or not in sync.",
   },
+  SlotsOnOneCopy: {
+    severity: "warning",
+    about: "table",
+    condition: "ReplicationHealthy",
+    manual: "operations/troubleshoot.md#pikaslotsononecopy",
+    meaning:
+      "Some slots of a synchronous table have no follower in their in-sync set, so only their leader has their latest writes.",
+  },
   BackupFailing: {
     severity: "error",
     about: "cluster",

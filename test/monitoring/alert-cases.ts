@@ -58,6 +58,7 @@ const latency = (events: Parameters<typeof histogram>[2]) =>
   histogram("pika_table_command_duration_seconds", ORDERS, events);
 const delays = (events: Parameters<typeof histogram>[2]) => histogram("pika_node_event_loop_delay_seconds", "", events);
 const DAY = 86_400;
+const oneCopyWithout = (member: string) => `pika_manager_slots_on_one_copy_count{member="${member}"}`;
 const FULL_IN = 'pika_manager_node_disk_full_in_seconds{member="demo-nodes-0"}';
 
 const backup = (state: { enabled: number; healthy: number; until: string }): Inputs => ({
@@ -80,6 +81,11 @@ export const CLUSTER_CASES: Readonly<Record<string, AlertCase>> = {
   PikaNodesMissing: withInputs(gauge("pika_manager_nodes_alive_count", 10, [3, 2]), {
     pika_manager_nodes_desired_count: steady(3),
   }),
+  PikaSlotsOnOneCopy: withInputs(
+    gauge(oneCopyWithout("n0"), 10),
+    {},
+    { [oneCopyWithout("n0")]: brief(1, 8), [oneCopyWithout("n1")]: `0+0x6 ${brief(1, 8)}` },
+  ),
   PikaSlotsUnderReplicated: gauge("pika_manager_slots_under_replicated_count", 15),
   PikaNoFollowerReady: gauge("pika_manager_slots_without_successor_count", 5),
   PikaDiskFillingUp: withInputs(gauge(FULL_IN, 5, [3 * DAY, 2 * DAY]), {}, { [FULL_IN]: steady(0) }),

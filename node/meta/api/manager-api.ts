@@ -472,6 +472,8 @@ const slotCountsSchema = z.object({
   lost: countSchema,
   /** Slots that have a leader, but fewer in-sync followers than `minInSyncReplicas`. Absent if there are none. */
   refusingWrites: countSchema.optional(),
+  /** Slots of synchronous tables that want several replicas, but whose leader is their only set member. Absent if there are none. */
+  onOneCopy: countSchema.optional(),
   /** The number of slots of consistent tables that lack a majority of live voters. Absent if there are none. */
   withoutMajority: countSchema.optional(),
   /** The number of slots with a move in progress. Absent if there are none. */

@@ -58,6 +58,20 @@ const FAULTS: readonly SlotFault[] = [
   },
 ];
 
+/** This fault is reported in addition to one of `FAULTS`, because it says what is at stake and they do not. */
+const ON_ONE_COPY: SlotFault = {
+  reason: "SlotsOnOneCopy",
+  count: ({ onOneCopy = 0 }) => onOneCopy,
+  verb: ["runs on one copy", "run on one copy"],
+  text: "run on one copy, and cannot fail over",
+  remedy: (comeBack) => comeBack,
+};
+
+export function findSingleCopies(input: RuleInput): Finding[] {
+  const tables = input.tables.filter(({ isSettling, slots }) => !isSettling && ON_ONE_COPY.count(slots) > 0);
+  return tables.length === 0 ? [] : [describe(ON_ONE_COPY, tables, input)];
+}
+
 export function findSlotFaults(input: RuleInput): Finding[] {
   const known = input.tables.filter(({ isSettling }) => !isSettling);
   const byFault = Map.groupBy(known, ({ slots }) => FAULTS.find(({ count }) => count(slots) > 0));

@@ -341,6 +341,7 @@ function sumSlots(counts: readonly SlotCounts[]): SlotCounts {
     sum.lost += count.lost;
     if (count.migrating) sum.migrating = (sum.migrating ?? 0) + count.migrating;
     if (count.withoutMajority) sum.withoutMajority = (sum.withoutMajority ?? 0) + count.withoutMajority;
+    if (count.onOneCopy) sum.onOneCopy = (sum.onOneCopy ?? 0) + count.onOneCopy;
     if (count.refusingWrites) sum.refusingWrites = (sum.refusingWrites ?? 0) + count.refusingWrites;
   }
   return sum;

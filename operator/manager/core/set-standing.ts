@@ -20,3 +20,9 @@ export function isFullCopy(slot: SlotAssignment, replica: Replica, observed: Obs
   if (!isReplicaInSync(replica, observed)) return false;
   return !usesSet(slot) || (replica.isSetMember === true && observed.isSuspect?.(replica) !== true);
 }
+
+/** Whether the slot acknowledges writes that only its leader has, although its table wants `replicas` copies. */
+export function runsOnOneCopy(slot: SlotAssignment, replicas: number): boolean {
+  const isLeaderAlone = slot.replicas.every(({ isSetMember = false }, i) => isSetMember === (i === slot.leader));
+  return replicas > 1 && usesSet(slot) && isLeaderAlone;
+}

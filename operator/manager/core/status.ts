@@ -15,7 +15,7 @@ import { isLost } from "../failover/core/lost-slots.ts";
 import { describeMode } from "../in-sync/core/table-mode.ts";
 import { type ClusterState, isAwaitingSource, type Observations, type TableRecord } from "./cluster-state.ts";
 import { isReplicaInSync } from "./plan.ts";
-import { isFullCopy, usesSet } from "./set-standing.ts";
+import { isFullCopy, runsOnOneCopy, usesSet } from "./set-standing.ts";
 import { isInPlacement } from "./table-nodes.ts";
 import { areTogether } from "./together.ts";
 
@@ -44,9 +44,29 @@ export function countSlots(state: ClusterState, record: TableRecord, observed: O
     const inSync = slot.replicas.filter((replica, i) => i === slot.leader || isFullCopy(slot, replica, observed));
     const awaitsSet = record.table.synchrony !== undefined && !usesSet(slot);
     if (inSync.length < record.table.replicas || awaitsSet) counts.underReplicated++;
+    if (runsOnOneCopy(slot, record.table.replicas) && isLed(slot, observed))
+      counts.onOneCopy = (counts.onOneCopy ?? 0) + 1;
     const counted = slot.move ? inSync.filter(({ id }) => id !== departingOf(slot)) : inSync;
     if (Math.max(1, counted.length) <= (record.table.minInSyncReplicas ?? 0) && isLed(slot, observed))
       counts.refusingWrites = (counts.refusingWrites ?? 0) + 1;
+  }
+  return counts;
+}
+
+/**
+ * Counts the served slots that run on one copy, by the name of the node with their first follower.
+ * The empty name counts the slots that have no follower, and is always present.
+ */
+export function countOneCopyByFollower(state: ClusterState, observed: Observations): ReadonlyMap<string, number> {
+  const counts = new Map([["", 0]]);
+  for (const [id, slots] of state.assignments) {
+    const replicas = state.tables.get(id)?.table.replicas ?? 1;
+    for (const slot of slots) {
+      if (!runsOnOneCopy(slot, replicas) || !isLed(slot, observed)) continue;
+      const follower = slot.replicas.find((_, i) => i !== slot.leader);
+      const name = (follower && state.nodes.get(follower.node)?.node.name) ?? "";
+      counts.set(name, (counts.get(name) ?? 0) + 1);
+    }
   }
   return counts;
 }

@@ -6,6 +6,7 @@
 import type { Metrics } from "../../../node/base/metrics.ts";
 import { countAllSlots } from "../api/answers.ts";
 import { backlogViewOf } from "../api/cluster-diagnosis.ts";
+import { countOneCopyByFollower } from "../core/status.ts";
 import type { LeaderSession } from "../leader-session.ts";
 import { listWithoutSuccessor } from "./core/backlog-findings.ts";
 
@@ -60,4 +61,12 @@ export function observeFailovers(metrics: Metrics, current: () => LeaderSession 
     "Slots with fewer followers in sync than minInSyncReplicas",
     (session) => countAllSlots(session).refusingWrites ?? 0,
   );
+  // The label lets an alert tell one long outage from the short restarts of a rolling update, which follow each other closely.
+  const help =
+    "Slots of synchronous tables that want more copies but run on one, by the node of the missing follower, while leading.";
+  metrics.observeEach({ name: "pika_manager_slots_on_one_copy_count", help, labels: ["member"] }, () => {
+    const session = current();
+    if (session?.state === undefined || session.settlingReason !== undefined) return [[[""], 0]];
+    return [...countOneCopyByFollower(session.state, session.shown)].map(([name, count]) => [[name], count] as const);
+  });
 }

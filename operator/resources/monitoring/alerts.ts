@@ -122,6 +122,16 @@ function redundancyAlerts(select: Select): Alert[] {
       description: "Look for crashed, pending or isolated pods.",
     },
     {
+      name: "PikaSlotsOnOneCopy",
+      // Each missing node has its own timer, so a long rolling update of short restarts does not fire this.
+      expr: `${maxBy(`${CLUSTER}, member`, select("pika_manager_slots_on_one_copy_count"))} > 0`,
+      for: "10m",
+      severity: "warning",
+      summary: `{{ $value }} slots of synchronous tables in ${THE_CLUSTER} run on one copy.`,
+      description:
+        "If their leader fails, they stop, and if its disk is lost, so are their latest writes. Bring back the node in the label member, or drain it.",
+    },
+    {
       name: "PikaSlotsUnderReplicated",
       expr: `${manager("slots_under_replicated_count")} > 0`,
       for: "15m",

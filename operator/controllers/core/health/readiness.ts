@@ -68,11 +68,11 @@ export function judgeAvailable(health: Health, { total, withLeader }: SlotCounts
 
 /**
  * Builds the condition `ReplicationHealthy`. Lagging replicas are detected from `underReplicated` instead of the findings,
- * because a table with a worse fault gets no `ReplicasBehind` finding.
+ * because a table with a worse fault gets no `ReplicasBehind` finding. A slot that runs on one copy is under-replicated too.
  */
 export function judgeReplication(health: Health, { underReplicated }: SlotCounts): Condition {
   const findings = findingsOfCondition(health, "ReplicationHealthy");
-  const other = findings.find(({ reason }) => reason !== "ReplicasBehind");
+  const other = findings.find(({ reason }) => reason !== "ReplicasBehind" && reason !== "SlotsOnOneCopy");
   if (other) {
     return makeCondition("ReplicationHealthy", false, {
       reason: reportedReason(other.reason),
