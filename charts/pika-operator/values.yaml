@@ -68,6 +68,7 @@ rbac:
   readNodes: auto
   # For spec.failover.replaceAfterSeconds: lets the operator list Nodes, and get and patch PersistentVolumes (a ClusterRole), so that
   # it can replace a local volume whose machine is gone. It needs readNodes. These rights cover the volumes of all namespaces.
+  # They are used for every cluster that does not set that field to 0.
   replaceVolumes: false
   # Lets the operator manage cert-manager Certificates, for spec.tls.certManager. cert-manager need not be installed.
   # auto: true unless watchNamespaces is set or secrets is named.

@@ -36,6 +36,8 @@ export const TRANSITIONS = [
   { name: "eventsWithoutIsStored", introducedIn: "0.8.0" },
   /** A table is synchronous unless its spec opts out, and its slots have in-sync sets. 0.7.0 can neither decode nor keep them. */
   { name: "synchronousTables", introducedIn: "0.8.0" },
+  /** Without `failover.replaceAfterSeconds`, a node that stays down is replaced after the default time. 0.7.0 never replaces it. */
+  { name: "replacementByDefault", introducedIn: "0.8.0" },
 ] as const;
 
 export type Transition = (typeof TRANSITIONS)[number]["name"];

@@ -235,7 +235,12 @@ describe.runIf(hasPrometheus() && hasHelm() && hasControlPlane())("Prometheus on
     process.kill(supervisor, "SIGSTOP");
     try {
       process.kill(cluster.pidOf("node-2") as number, "SIGKILL");
-      const ofCluster = ["PikaNodesMissing", "PikaSlotsUnderReplicated", "PikaSlotsWithoutLeader"];
+      const ofCluster = [
+        "PikaNodesMissing",
+        "PikaSlotsOnOneCopy",
+        "PikaSlotsUnderReplicated",
+        "PikaSlotsWithoutLeader",
+      ];
       // PikaBackupFailing may fire too, because the archiver cannot read the leaderless slots.
       await untilFiring([...ofCluster, "PikaFailoverBlocked", "PikaTableErrors single"], ["PikaBackupFailing"]);
       expect(await shown(queryOf("Nodes down"))).toEqual([1]);

@@ -67,7 +67,7 @@ import {
 } from "./moves-api.ts";
 import { nodePressureSchema } from "./pressure-api.ts";
 import { unevenRangeSchema } from "./ranges-api.ts";
-import { replaceAfterSecondsSchema } from "./replacement-api.ts";
+import { replacementSettingsSchema } from "./replacement-api.ts";
 import { standbySpecSchema, standbyStatusSchema } from "./standby-api.ts";
 import { warmingOrderSchema, warmingReportSchema } from "./warming-api.ts";
 
@@ -348,8 +348,7 @@ export const clusterSpecSchema = z.object({
     .object({
       mode: z.enum(["Automatic", "Manual"]),
       detectionSeconds: z.int().min(1).max(300),
-      /** How long a node may stay down before it is replaced. If absent, it never is. */
-      replaceAfterSeconds: replaceAfterSecondsSchema.optional(),
+      ...replacementSettingsSchema.shape,
     })
     .optional(),
   /** The settings for rebalancing and moving replicas. The default is DEFAULT_PLACEMENT. */

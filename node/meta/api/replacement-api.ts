@@ -4,6 +4,7 @@
  */
 
 import { z } from "zod";
+import { hasTransition } from "../../base/transitions.ts";
 
 export const REPLACEMENT_FIELD = "failover.replaceAfterSeconds";
 /** The value of a node's `drainedBy` when the manager itself drains the node, because the node has been down for too long. */
@@ -14,8 +15,29 @@ export const REPLACEMENT_OWNER = REPLACEMENT_FIELD;
  */
 export const VOLUME_DRAIN_OWNER = "operator-volumes";
 
-/**
- * How long a node may be down before it is replaced: from 10 seconds to 30 days.
- * The minimum gives a healthy node enough time to find a newly elected manager.
- */
-export const replaceAfterSecondsSchema = z.int().min(10).max(2_592_000);
+export const DEFAULT_REPLACE_AFTER_SECONDS = 1800;
+/** The minimum gives a healthy node enough time to find a newly elected manager. */
+export const MIN_REPLACE_AFTER_SECONDS = 10;
+/** 30 days. */
+export const MAX_REPLACE_AFTER_SECONDS = 2_592_000;
+
+export const replacementSettingsSchema = z.object({
+  /** How long a node may stay down before it is replaced. */
+  replaceAfterSeconds: z.int().min(MIN_REPLACE_AFTER_SECONDS).max(MAX_REPLACE_AFTER_SECONDS).optional(),
+  /**
+   * No node is replaced automatically. A manifest says this with `replaceAfterSeconds: 0`.
+   * The managers get a field of its own, because 0.7.0 could not read stored metadata with a 0, and ignores this field.
+   */
+  isReplacementOff: z.literal(true).optional(),
+});
+export type ReplacementSettings = z.infer<typeof replacementSettingsSchema>;
+
+/** Returns how long a node of the cluster may be down before it is replaced. Undefined if automatic replacement is off. */
+export function resolveReplaceAfterSeconds(
+  { replaceAfterSeconds, isReplacementOff }: ReplacementSettings,
+  featureLevel: number,
+): number | undefined {
+  if (isReplacementOff) return undefined;
+  const hasDefault = hasTransition({ featureLevel }, "replacementByDefault");
+  return replaceAfterSeconds ?? (hasDefault ? DEFAULT_REPLACE_AFTER_SECONDS : undefined);
+}

@@ -5,7 +5,11 @@
 
 import parseVersion from "semver/functions/parse.js";
 import { z } from "zod";
-import { replaceAfterSecondsSchema } from "../../../node/meta/api/replacement-api.ts";
+import {
+  DEFAULT_REPLACE_AFTER_SECONDS,
+  MAX_REPLACE_AFTER_SECONDS,
+  MIN_REPLACE_AFTER_SECONDS,
+} from "../../../node/meta/api/replacement-api.ts";
 import { MAX_NODES } from "../../../node/meta/schemas.ts";
 import { STORAGE_ENGINES } from "../../../node/meta/storage-engine.ts";
 import { backupSpec } from "./backup.ts";
@@ -264,6 +268,8 @@ const placement = z
   })
   .describe("When and how fast replicas move.");
 
+const TOO_SOON = `must be at least ${MIN_REPLACE_AFTER_SECONDS}, or 0 to never replace a node`;
+
 const failover = z
   .strictObject({
     mode: z
@@ -280,10 +286,16 @@ const failover = z
       .describe(
         "Seconds of silence after which a hung or unreachable node counts as failed. A crashed process is detected at once.",
       ),
-    replaceAfterSeconds: replaceAfterSecondsSchema
+    // The CRD has no default, because the API server would then turn replacement on for clusters below level 8 too.
+    replaceAfterSeconds: z
+      .int()
+      .min(0)
+      .max(MAX_REPLACE_AFTER_SECONDS)
+      .refine((seconds) => seconds === 0 || seconds >= MIN_REPLACE_AFTER_SECONDS, { message: TOO_SOON })
+      .meta(withRules([{ rule: `self == 0 || self >= ${MIN_REPLACE_AFTER_SECONDS}`, message: TOO_SOON }]))
       .optional()
       .describe(
-        "Seconds after which the replicas of a node that stays down are rebuilt on the other nodes. If its machine no longer exists, its pod also gets a new volume, provided that the chart value rbac.replaceVolumes is set. Absent: never.",
+        `Seconds after which the replicas of a node that stays down are rebuilt on the other nodes: at least ${MIN_REPLACE_AFTER_SECONDS}, or 0 for never. If its machine no longer exists, its pod also gets a new volume, provided that the chart value rbac.replaceVolumes is set. Absent: ${DEFAULT_REPLACE_AFTER_SECONDS}, and never below feature level 8.`,
       ),
   })
   .describe("What happens when a leader fails.");

@@ -14,6 +14,7 @@ import { statusOf } from "../../kube/api-error.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import { CLAIMS, NODES, PIKA_CLUSTERS, PODS, VOLUMES } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
+import { findReplaceAfterSeconds } from "../cluster/core/replacement-field.ts";
 import { readUncached } from "../cluster/presence.ts";
 import type { Claim, ClusterObservation, Pod } from "../core/cluster-observation.ts";
 import { BLOCKED_RETRY_MS, type Blocker, retry } from "../core/task.ts";
@@ -67,7 +68,7 @@ export class VolumeReplacer {
     const known = this.#sinceMs;
     const sinceMs = new Map(stranded.map(({ pod: { metadata } }) => [metadata.uid, known.get(metadata.uid) ?? nowMs]));
     this.#sinceMs = sinceMs;
-    const waitMs = 1000 * (observation.spec.failover.replaceAfterSeconds ?? Number.POSITIVE_INFINITY);
+    const waitMs = 1000 * (findReplaceAfterSeconds(observation) ?? Number.POSITIVE_INFINITY);
     let first: Blocker | undefined;
     for (const one of stranded) {
       const { pod, role, claim } = one;
@@ -92,6 +93,8 @@ export class VolumeReplacer {
       if (statusOf(error) === 409) return undefined;
       if (!isRightMissing(error)) throw error;
     }
+    // The operator has these rights only on request. Unless the spec asks for replacement too, the scheduler's reason says more.
+    if (call.observation.spec.failover.replaceAfterSeconds === undefined) return undefined;
     const { pod, claim } = stranded;
     const message =
       `${pod.metadata.name} cannot be scheduled, and the operator lacks the rights to replace a lost volume: set the chart values ` +

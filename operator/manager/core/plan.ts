@@ -15,6 +15,7 @@ import { consensusOf } from "../consensus/core/majorities.ts";
 import { listCompleteMembers } from "../in-sync/core/promotion.ts";
 import { markReplicas } from "../in-sync/core/set-marks.ts";
 import { resetSynchrony, wantedModeOf } from "../in-sync/core/table-mode.ts";
+import { isBeingReplaced } from "../replacement/core/replacement-marks.ts";
 import {
   type ClusterState,
   isAwaitingSource,
@@ -86,11 +87,11 @@ export function aimedReplicas(state: ClusterState, record: TableRecord, byDefaul
  *
  * Draining one of two nodes lowers the default to one, which drops the second replicas.
  * That is pointless if the drain cannot finish, so a draining node is still counted if some table would have too few nodes
- * without it.
+ * without it. A node that is being replaced automatically is always counted, because nobody has asked for a smaller cluster.
  */
 export function defaultReplicas(state: ClusterState): number {
   const members = [...state.nodes.values()].map(({ node }) => node).filter((node) => node.state !== "retired");
-  const draining = members.filter((node) => node.state === "draining");
+  const draining = [...state.nodes.values()].filter((one) => one.node.state === "draining" && !isBeingReplaced(one));
   let count = members.length - draining.length;
   if (draining.length > 0 && count < 2) {
     const isBlocking = (record: TableRecord) =>

@@ -246,6 +246,6 @@ function restartBlocker(
   // Restarting a follower is safe once the slot's leader serves. Before that, the leader may be fetching entries from this node.
   // If this node went down then, the leader would start to serve without those entries.
   if (leader?.node !== node && isLed(slot, observed)) return undefined;
-  if (usesSet(slot)) return counted.length > 0 ? undefined : "no other member of its in-sync set is alive and in sync";
-  return inSync.length > 0 ? undefined : "no other replica is alive and in sync";
+  const successors = usesSet(slot) ? counted : inSync;
+  return successors.length > 0 ? undefined : "no other replica is alive and in sync";
 }

@@ -924,6 +924,15 @@ spec:
             summary: "{{ $value }} nodes of {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} are alive, fewer than desired."
             description: Look for crashed, pending or isolated pods.
             runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikanodesmissing
+        - alert: PikaSlotsOnOneCopy
+          expr: max by (namespace, pika_io_cluster, member) (pika_manager_slots_on_one_copy_count) > 0 unless on (namespace, pika_io_cluster) pika:cluster_rules:present
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $value }} slots of synchronous tables in {{ $labels.namespace }}/{{ $labels.pika_io_cluster }} run on one copy."
+            description: If their leader fails, they stop, and if its disk is lost, so are their latest writes. Bring back the node in the label member, or drain it.
+            runbook_url: https://git.example.com/pika/blob/v0.3.0/docs/operations/troubleshoot.md#pikaslotsononecopy
         - alert: PikaSlotsUnderReplicated
           expr: max by (namespace, pika_io_cluster) (pika_manager_slots_under_replicated_count) > 0 unless on (namespace, pika_io_cluster) pika:cluster_rules:present
           for: 15m

@@ -1129,9 +1129,12 @@ spec:
                       default: 2
                     replaceAfterSeconds:
                       type: integer
-                      description: "Seconds after which the replicas of a node that stays down are rebuilt on the other nodes. If its machine no longer exists, its pod also gets a new volume, provided that the chart value rbac.replaceVolumes is set. Absent: never."
-                      minimum: 10
+                      description: "Seconds after which the replicas of a node that stays down are rebuilt on the other nodes: at least 10, or 0 for never. If its machine no longer exists, its pod also gets a new volume, provided that the chart value rbac.replaceVolumes is set. Absent: 1800, and never below feature level 8."
+                      minimum: 0
                       maximum: 2592000
+                      x-kubernetes-validations:
+                        - rule: self == 0 || self >= 10
+                          message: must be at least 10, or 0 to never replace a node
                 backup:
                   type: object
                   description: "Continuous backup: an archiver stores base copies and the log of the tables."

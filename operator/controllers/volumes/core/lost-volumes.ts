@@ -10,6 +10,7 @@ import { REPLACEMENT_OWNER } from "../../../../node/meta/api/replacement-api.ts"
 import type { KubeObject } from "../../../kube/core/api-object.ts";
 import { etcdReplicas } from "../../../resources/addresses.ts";
 import { CLUSTER_ID } from "../../../resources/child-names.ts";
+import { findReplaceAfterSeconds } from "../../cluster/core/replacement-field.ts";
 import type { Claim, ClusterObservation, Pod } from "../../core/cluster-observation.ts";
 import { diagnosePod } from "../../pods/core/diagnose-pods.ts";
 import { claimNameOf, memberNamed } from "../../pods/core/node-places.ts";
@@ -49,12 +50,12 @@ const HOSTNAME_LABEL = "kubernetes.io/hostname";
 const SELECTED_NODE = "volume.kubernetes.io/selected-node";
 
 /**
- * Lists the unschedulable pods whose volumes may be lost. The list is empty unless the spec enables automatic replacement.
+ * Lists the unschedulable pods whose volumes may be lost. The list is empty if automatic replacement is off.
  * A pod is left out if its claim belongs to another cluster or was never bound.
  */
 export function findStrandedPods(observation: ClusterObservation): StrandedPod[] {
   const { spec, claims } = observation;
-  if (spec.failover.replaceAfterSeconds === undefined || spec.suspend) return [];
+  if (findReplaceAfterSeconds(observation) === undefined || spec.suspend) return [];
   return (["etcd", "node"] as const).flatMap((role) =>
     podsOf(observation, role)
       .filter(isUnschedulable)

@@ -1,11 +1,11 @@
 /** Reads the setting and the state of automatic node replacement from the metadata. Pure. */
 
-import { REPLACEMENT_OWNER } from "../../../../node/meta/api/replacement-api.ts";
+import { REPLACEMENT_OWNER, resolveReplaceAfterSeconds } from "../../../../node/meta/api/replacement-api.ts";
 import type { ClusterState, NodeRecord } from "../../core/cluster-state.ts";
 
 /** Returns how long a node may be down before it is replaced automatically. Undefined if automatic replacement is off. */
 export function replaceAfterSecondsOf({ settings }: ClusterState): number | undefined {
-  return settings.desired?.spec.failover?.replaceAfterSeconds;
+  return resolveReplaceAfterSeconds(settings.desired?.spec.failover ?? {}, settings.featureLevel);
 }
 
 /** Whether the manager is draining the node to replace it automatically. */

@@ -47,8 +47,15 @@ describe.each<[string, Partial<TableSpec>]>([
   });
 
   test("still promotes a follower with a backlog if no other is eligible", async () => {
-    const { play, leader, prompt, led, awaitGains } = await start(table);
+    const { play, leader, prompt, led, awaitGains } = await start({ ...table, replication: "Asynchronous" });
     play.node(prompt).followerState = REPLICA_CATCHING_UP;
+    play.node(leader).pulse = "gone";
+    expect(await awaitGains()).toEqual([led, 0]);
+  });
+
+  test("still promotes a set member with a backlog if the other member is suspect", async () => {
+    const { play, leader, prompt, led, awaitGains } = await start(table);
+    for (const { id } of play.slots.flatMap(({ replicas }) => replicas)) play.node(prompt).restored.add(id);
     play.node(leader).pulse = "gone";
     expect(await awaitGains()).toEqual([led, 0]);
   });

@@ -1,10 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import type { Blocker } from "../../../../node/meta/api/moves-api.ts";
+import { withSetMark } from "../../../../node/meta/topology/in-sync-set.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
+import { failoverOf } from "../../../../operator/api/v1alpha1/cluster/failover.ts";
 import { type ClusterState, withMoves } from "../../../../operator/manager/core/cluster-state.ts";
 import { putCluster } from "../../../../operator/manager/core/desired-state.ts";
-import { planState } from "../../../../operator/manager/core/plan.ts";
+import { defaultReplicas, planState } from "../../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../../operator/manager/core/registration.ts";
 import type { FailoverView } from "../../../../operator/manager/failover/core/failover.ts";
 import { findStateEvents } from "../../../../operator/manager/insight/core/state-events.ts";
@@ -14,8 +16,8 @@ import { clusterWith, planContext, registerRequest, withTable } from "../../../s
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 
 function requestOf(replaceAfterSeconds: number | undefined) {
-  const failover = { mode: "Automatic", detectionSeconds: 2, replaceAfterSeconds } as const;
-  return { owner: "o", generation: 1, spec: { nodes: 5, adminPasswordHashes: [], failover } };
+  const failover = failoverOf({ failover: { mode: "Automatic", detectionSeconds: 2, replaceAfterSeconds } });
+  return { owner: "o", generation: 1, spec: { nodes: 5, adminPasswordHashes: [], ...failover } };
 }
 
 /** Five nodes with a table, a clock, and scripted reports. */
@@ -44,12 +46,15 @@ class Scene {
     this.state = put.state;
   }
 
-  /** Kills the nodes. Each of their slots fails over to a follower, if it has one. */
+  /** Kills the nodes. Each of their slots fails over to a follower, if it has one, and they leave the in-sync sets. */
   fail(...nodes: number[]): this {
     for (const node of nodes) this.silent.add(node);
     const { isAlive } = this.#view();
     this.changeSlots((slot) => ({
       ...slot,
+      replicas: slot.replicas.map((one, _, all) =>
+        isAlive(one.node) || !all.some(({ node }) => isAlive(node)) ? one : withSetMark(one, "out"),
+      ),
       leader: Math.max(
         0,
         slot.replicas.findIndex(({ node }) => isAlive(node)),
@@ -131,10 +136,46 @@ describe("a node that stays down", () => {
     expect(scene.fail(0).pass(60).draining).toEqual([]);
   });
 
-  test("is not drained without replaceAfterSeconds, and removing that field cancels the drain", () => {
+  test("is not drained with replaceAfterSeconds 0, which also cancels the drain", () => {
     const scene = new Scene().fail(0).pass(61);
+    scene.declare(0);
+    expect(scene.pass(2000).draining).toEqual([]);
+  });
+
+  test("is drained after 30 minutes by default, but not at the previous release's feature level", () => {
+    const scene = new Scene().fail(0);
+    const { settings } = scene.state;
+    scene.state = { ...scene.state, settings: { ...settings, featureLevel: 7 } };
     scene.declare(undefined);
-    expect(scene.pass(100).draining).toEqual([]);
+    expect(scene.pass(2000).draining).toEqual([]);
+    scene.state = { ...scene.state, settings };
+    scene.declare(undefined);
+    expect(scene.pass(1800).draining).toEqual([]);
+    expect(scene.pass(1).draining).toEqual([REPLACED]);
+  });
+
+  test("is not replaced while it is the only set member of its slots", () => {
+    const scene = new Scene();
+    scene.changeSlots((slot) => ({
+      ...slot,
+      replicas: slot.replicas.map((one, i) => withSetMark(one, i === slot.leader ? "member" : "out")),
+    }));
+    scene.silent.add(0);
+    expect([scene.pass(100).draining, scene.blockers]).toEqual([[], expect.stringContaining("no other node leads")]);
+  });
+
+  test("keeps its disk until its leaders have had it dropped from the in-sync sets", () => {
+    const scene = new Scene().fail(0).pass(61);
+    scene.obstacles = [{ reason: "TooFewNodes", text: "", nodes: ["demo-nodes-0"] }];
+    expect(scene.isDispensable(0)).toBe(true);
+    scene.changeSlots((slot) => ({ ...slot, replicas: slot.replicas.map((one) => withSetMark(one, "member")) }));
+    expect(scene.isDispensable(0)).toBe(false);
+  });
+
+  test("does not lower the default number of replicas in a cluster of two nodes without a declared size", () => {
+    const { state } = new Scene().fail(0).pass(61);
+    const two = { nodes: new Map([...state.nodes].slice(0, 2)), tables: new Map() };
+    expect(defaultReplicas({ ...state, ...two, settings: { ...state.settings, desired: undefined } })).toBe(2);
   });
 
   test("is not replaced while its peers still reach it", () => {
