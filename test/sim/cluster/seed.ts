@@ -59,9 +59,12 @@ async function setStage(
     const cluster = new ConsistentCluster(world, shape);
     return { cluster, name, play: () => play(cluster) };
   }
-  const { shape, play } = story?.startsWith(SYNCHRONOUS)
-    ? chooseSynchronousScenario(world, seed, story)
-    : chooseScenario(world, seed, story);
+  if (story?.startsWith(SYNCHRONOUS)) {
+    const { shape, name, play } = chooseSynchronousScenario(world, seed, story);
+    const cluster = new Cluster(world, shape);
+    return { cluster, name, play: () => play(cluster) };
+  }
+  const { shape, play } = chooseScenario(world, seed, story);
   const cluster = new Cluster(world, shape);
   return { cluster, name: play.name, play: () => play(cluster, seed) };
 }

@@ -5,8 +5,10 @@ import { every } from "../../../../node/base/clock.ts";
 import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
 import { type Cluster, CONVERGE_MS } from "../cluster.ts";
+import { Counter } from "../counters.ts";
 import { FAULTS } from "../faults.ts";
 import type { Machine } from "../machine.ts";
+import { findSlotKeys } from "../slot-keys.ts";
 import { STALL_REPLACED_MS } from "../unfit-leaders.ts";
 import {
   awaitMark,
@@ -27,9 +29,9 @@ const RESTARTED_MS = 10_000;
 const LEADER_FAULTS = ["kill", "powerCut", "pause", "suspend", "isolate", "cutFromPeers", "lostDisk"] as const;
 
 /** A leader fails in the middle of a burst of commands. Consecutive seeds cycle through the faults. */
-export async function leaderFails(cluster: Cluster, seed: number): Promise<void> {
+export async function leaderFails(cluster: Cluster, course: number): Promise<void> {
   const { world } = cluster;
-  const name = present(LEADER_FAULTS[seed % LEADER_FAULTS.length], "a fault");
+  const name = present(LEADER_FAULTS[course % LEADER_FAULTS.length], "a fault");
   await world.pass(WARM_UP_MS);
   const [leader] = replicasOfFirst(cluster);
   cluster.sendCommandsEvery(1);
@@ -39,6 +41,30 @@ export async function leaderFails(cluster: Cluster, seed: number): Promise<void>
   cluster.sendCommandsEvery(50);
   await expectWrites(cluster, RESUMED_MS);
   await finishWithoutLoss(cluster);
+}
+
+/** Clients write 2 MB/s to a leader whose link carries 10 Mbit/s. Then that leader is cut off from its peers. */
+export async function cutBehindFullLink(cluster: Cluster): Promise<void> {
+  const { world, network, shape } = cluster;
+  const [leader, follower] = replicasOfFirst(cluster);
+  const counter = new Counter(world, {
+    leader: present(leader.node, "a running node"),
+    table: present(cluster.newest?.assignments.keys().next().value, "a table"),
+    tableName: "default",
+    slot: 0,
+    key: `{${findSlotKeys(shape.slots)[0]}}bulk`,
+    valueBytes: 200_000,
+  });
+  cluster.repairAfter(UNTIL_THE_END_MS, network.limit(leader.host, 1_250_000));
+  const load = every(world.clock, 100, () => counter.write());
+  await world.pass(WARM_UP_MS + 1000);
+  cluster.expectNoDrops();
+  FAULTS.cutFromPeers(cluster, leader, UNTIL_THE_END_MS);
+  await expectWrites(cluster, RESUMED_MS);
+  load.cancel();
+  await finishWithoutLoss(cluster);
+  const lostMs = await counter.measureLossMs(present(follower.node, "a running node"));
+  if (lostMs !== undefined) world.fail("lost write: one of the large values");
 }
 
 const FOLLOWER_FAULTS = {
@@ -58,10 +84,10 @@ const FOLLOWER_FAULTS = {
 };
 
 /** A follower fails. Clients of the other nodes get no error in the slots that it does not lead, and it rejoins by itself. */
-export async function followerFails(cluster: Cluster, seed: number): Promise<void> {
+export async function followerFails(cluster: Cluster, course: number): Promise<void> {
   const { world, clients } = cluster;
   const faults = Object.entries(FOLLOWER_FAULTS);
-  const [name, fault] = present(faults[seed % faults.length], "a fault");
+  const [name, fault] = present(faults[course % faults.length], "a fault");
   const limitMs = name === "stalledDisk" ? STALL_REPLACED_MS : RESUMED_MS;
   await world.pass(WARM_UP_MS);
   const [, follower] = replicasOfFirst(cluster);
@@ -93,19 +119,19 @@ export async function blackout(cluster: Cluster): Promise<void> {
 }
 
 /** Restarts the nodes one by one, drains a node, or adds one. No client may get an error or wait for long. */
-export async function plannedWork(cluster: Cluster, seed: number): Promise<void> {
+export async function plannedWork(cluster: Cluster, course: number): Promise<void> {
   const { world, machines, shape } = cluster;
   await world.pass(WARM_UP_MS);
   cluster.sendCommandsEvery(20);
-  if (seed % 3 === 0) {
+  if (course % 3 === 0) {
     for (const machine of machines) {
       FAULTS.stop(cluster, machine, 200);
       await world.reach(CONVERGE_MS, () => (machine.node ? `${machine.host} does not stop` : undefined));
       await cluster.converge();
     }
   } else {
-    if (seed % 3 === 1 || machines.length === shape.replicas) cluster.grow(machines.length + 1);
-    if (seed % 3 === 2) cluster.drain(replicasOfFirst(cluster)[world.pick([0, 1] as const)].id, true);
+    if (course % 3 === 1 || machines.length === shape.replicas) cluster.grow(machines.length + 1);
+    if (course % 3 === 2) cluster.drain(replicasOfFirst(cluster)[world.pick([0, 1] as const)].id, true);
     await world.pass(1000);
     await cluster.converge();
   }
@@ -114,11 +140,11 @@ export async function plannedWork(cluster: Cluster, seed: number): Promise<void>
 }
 
 /** A follower runs a long command, or gets hardly any CPU time. It must stay in the set. */
-export async function overloadedFollower(cluster: Cluster, seed: number): Promise<void> {
+export async function overloadedFollower(cluster: Cluster, course: number): Promise<void> {
   const { world } = cluster;
   await world.pass(WARM_UP_MS);
   const { process } = present(replicasOfFirst(cluster)[1].node, "a running node");
-  const [busyMs, periodMs] = seed % 2 === 0 ? [12_000, 13_000] : [380, 400];
+  const [busyMs, periodMs] = course % 2 === 0 ? [12_000, 13_000] : [380, 400];
   const block = () => {
     process.block("command");
     world.clock.after(busyMs, () => process.resume());
@@ -159,7 +185,7 @@ export async function followerFailsWithoutManagers(cluster: Cluster): Promise<vo
  * A table becomes synchronous under load, because the feature level rises or its manifest changes.
  * In half of the seeds, a node fails at some step. Afterwards, the leader's isolation must lose no write.
  */
-export async function becomingSynchronous(cluster: Cluster, seed: number): Promise<void> {
+export async function becomingSynchronous(cluster: Cluster, course: number): Promise<void> {
   const { world, shape, invariants, clients } = cluster;
   await world.pass(WARM_UP_MS);
   cluster.sendCommandsEvery(10);
@@ -168,7 +194,7 @@ export async function becomingSynchronous(cluster: Cluster, seed: number): Promi
   cluster.putTable(shape.replicas);
   // The manager would raise the level only after ten healthy minutes.
   void cluster.managers.session?.change((state) => withLevel(state, MAX_FEATURE_LEVEL));
-  const isFaulty = seed % 4 >= 2;
+  const isFaulty = course % 4 >= 2;
   for (let count = isFaulty ? world.pick([1, 2, 3]) : 0; count > 0; count--) {
     const { newest } = invariants;
     await world.pass(1000, () => invariants.newest !== newest);

@@ -33,7 +33,7 @@ interface Seen {
 }
 
 export class SetInvariants {
-  /** How many marked replicas have left their sets. */
+  /** How many marked replicas have left their sets, other than for a move. */
   dropCount = 0;
   /** Set while the managers work with restored metadata, whose marks are outdated. */
   isSuspended = false;
@@ -98,7 +98,7 @@ export class SetInvariants {
 
   #noteChange({ table, slot }: Pick<Entry, "table" | "slot">, now: SlotAssignment, before?: SlotAssignment): void {
     const wasMarked = (id: ReplicaId) => before?.replicas.some((one) => one.id === id && isMarked(one));
-    const dropCount = now.replicas.filter((one) => !isMarked(one) && wasMarked(one.id)).length;
+    const dropCount = now.replicas.filter((one) => !isMarked(one) && wasMarked(one.id) && one.id !== now.move?.from).length;
     this.dropCount += dropCount;
     if (dropCount > 0) this.#world.count("drops");
     if (!hasSetMembers(now) || (now.acceptsLoss && now.term !== before?.term)) {

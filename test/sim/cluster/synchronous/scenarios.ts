@@ -7,6 +7,7 @@ import type { SimulatedWorld } from "../world.ts";
 import {
   becomingSynchronous,
   blackout,
+  cutBehindFullLink,
   followerFails,
   followerFailsWithoutManagers,
   leaderFails,
@@ -22,7 +23,8 @@ import {
   unsyncedSuccessor,
 } from "./set-stories.ts";
 
-type Story = (cluster: Cluster, seed: number) => Promise<void>;
+/** `course` counts the runs of one story, so that they cycle through its variants. */
+type Story = (cluster: Cluster, course: number) => Promise<void>;
 
 /** `STORY=synchronous` lets the seed choose among all stories of this file. `STORY=synchronous/blackout` selects one. */
 export const SYNCHRONOUS = "synchronous";
@@ -31,14 +33,15 @@ export const SYNCHRONOUS = "synchronous";
 const withWitness = (nodes: number) => ({ nodes: Math.max(3, nodes), replicas: 2 });
 
 /** Each story, with the cluster settings that it requires. The seed chooses all other settings. */
-const STORIES = new Map<Story, (nodes: number, seed: number) => Partial<Shape>>([
+const STORIES = new Map<Story, (nodes: number, course: number) => Partial<Shape>>([
   [leaderFails, () => ({})],
+  [cutBehindFullLink, (nodes) => ({ ...withWitness(nodes), planeOptions: { segmentBytes: 1024 * 1024 } })],
   [followerFails, () => ({})],
-  [blackout, (nodes, seed) => [{ nodes: 1, replicas: 1 }, { replicas: 1 }, { nodes }, { nodes }][seed % 4] ?? {}],
+  [blackout, (nodes, course) => [{ nodes: 1, replicas: 1 }, { replicas: 1 }, { nodes }, { nodes }][course % 4] ?? {}],
   [plannedWork, () => ({})],
   [overloadedFollower, () => ({})],
   [followerFailsWithoutManagers, withWitness],
-  [becomingSynchronous, (_, seed) => (seed % 2 === 0 ? ASYNCHRONOUS : WITHOUT_SETS)],
+  [becomingSynchronous, (_, course) => (course % 2 === 0 ? ASYNCHRONOUS : WITHOUT_SETS)],
   [outThenDeath, withWitness],
   [lateLeader, () => ({ fsync: "no" })],
   [unsyncedSuccessor, () => ({ replicas: 2, fsync: "no" })],
@@ -53,14 +56,16 @@ export function chooseSynchronousScenario(
   world: SimulatedWorld,
   seed: number,
   story: string,
-): { readonly shape: Shape; readonly play: Story } {
+): { readonly shape: Shape; readonly name: string; readonly play: (cluster: Cluster) => Promise<void> } {
   const at = story === SYNCHRONOUS ? seed % STORIES.size : SYNCHRONOUS_STORIES.indexOf(story);
   const [play, needed] = present([...STORIES][at], `one of the stories ${SYNCHRONOUS_STORIES.join(", ")}`);
+  const course = story === SYNCHRONOUS ? Math.floor(seed / STORIES.size) : seed;
   // Only after this time do managers derive their epochs from the clock, which keeps a restore from reusing them.
   world.wallStartMs = NUMBERS_BEGIN_MS + 3_600_000;
   const nodes = world.pick([2, 2, 3, 3, 4, 5]);
   return {
-    play,
+    name: play.name,
+    play: (cluster) => play(cluster, course),
     shape: {
       nodes,
       replicas: Math.min(nodes, world.pick([2, 2, 3])),
@@ -68,7 +73,7 @@ export function chooseSynchronousScenario(
       leaders: world.pick(["Spread", "Together"] as const),
       slots: world.pick([2, 4]),
       fsync: world.pick(["always", "everysec", "no"] as const),
-      ...needed(nodes, seed),
+      ...needed(nodes, course),
     },
   };
 }

@@ -34,14 +34,14 @@ async function writeBesideAwaited(cluster: Cluster, heal: () => void): Promise<v
 }
 
 /** The only follower is out or awaited, and then the leader dies or loses its disk. The slot must wait. */
-export async function outThenDeath(cluster: Cluster, seed: number): Promise<void> {
+export async function outThenDeath(cluster: Cluster, course: number): Promise<void> {
   const { world } = cluster;
   await world.pass(WARM_UP_MS);
   const [leader, follower] = replicasOfFirst(cluster);
   const heal = cutLink(cluster, leader.host, follower.host);
   await expectWrites(cluster, RESUMED_MS, [0]);
-  if (seed % 2 === 0) await writeBesideAwaited(cluster, heal);
-  const isRetired = seed % 4 >= 2;
+  if (course % 2 === 0) await writeBesideAwaited(cluster, heal);
+  const isRetired = course % 4 >= 2;
   if (isRetired) await retire(cluster, leader);
   else FAULTS.kill(cluster, leader, UNTIL_THE_END_MS);
   await expectWait(cluster, leader);
