@@ -1,8 +1,12 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { present } from "../../../../node/base/assert.ts";
+import { replicaId } from "../../../../node/meta/ids.ts";
 import { applyDelta, diffTopology } from "../../../../node/meta/topology/delta.ts";
+import { type SetMark, withSetMark } from "../../../../node/meta/topology/in-sync-set.ts";
+import { marksOf } from "../../../../node/meta/topology/slot-marks.ts";
 import type { SlotAssignment, Topology } from "../../../../node/meta/topology/topology.ts";
-import { topologyArbitrary } from "../../../support/topology-arbitrary.ts";
+import { nodeIdOf, topologyArbitrary } from "../../../support/topology-arbitrary.ts";
 
 const overJson = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 const later = (from: Topology, to: Topology): Topology => ({ ...to, epoch: from.epoch + 1 });
@@ -32,8 +36,33 @@ describe("a topology delta", () => {
     const to = later(from, { ...from, assignments: new Map(from.assignments).set(table, changed) });
     const delta = diffTopology(from, to);
     expect(Object.keys(delta).toSorted()).toEqual(["assignments", "clusterId", "epoch", "from", "schema", "version"]);
-    expect(delta.assignments?.[table]).toMatchObject({ slots: [[5, 2 ** 41, slots[5]?.leader, expect.anything()]] });
+    const marks = marksOf(slots[5] as SlotAssignment);
+    const slot = [5, 2 ** 41, slots[5]?.leader, expect.anything(), ...(marks === 0 ? [] : [marks])];
+    expect(delta.assignments?.[table]).toEqual({ slots: [slot] });
     expect(applyDelta(from, overJson(delta))).toEqual({ ok: true, value: to });
+  });
+
+  test("carries a change of only a replica's set mark", () => {
+    const base = fc
+      .sample(topologyArbitrary(), { numRuns: 100, seed: 2 })
+      .find(({ assignments }) => assignments.size > 0) as Topology;
+    const [table, slots] = present([...base.assignments][0], "a placed table");
+    const marked = (mark: SetMark): Topology => {
+      const replicas = [withSetMark({ id: replicaId(9), node: nodeIdOf(1) }, mark)];
+      return {
+        ...base,
+        assignments: new Map(base.assignments).set(table, slots.with(0, { term: 1, leader: 0, replicas })),
+      };
+    };
+    for (const [before, after] of [
+      ["out", 7],
+      [7, 8],
+      [8, "member"],
+      ["member", "out"],
+    ] as const) {
+      const [from, to] = [marked(before), later(base, marked(after))];
+      expect(applyDelta(from, overJson(diffTopology(from, to)))).toEqual({ ok: true, value: to });
+    }
   });
 
   test("is rejected if it is for another epoch or cluster, or is malformed", () => {

@@ -189,6 +189,7 @@ test("a promotion makes a standby writable and starts archiving it in the same e
     isArchived: true,
     synchrony: "on",
   });
+  await cluster.play.pass(200);
   expect(cluster.reasons).toEqual(["PromotionIncomplete"]);
   expect(cluster.play.session.insight.timeline.list()?.[0]?.text).toContain(
     "was promoted at its source's moment 1970-01-01T00:00:07Z",

@@ -66,6 +66,7 @@ function setUp({ table, evidence, suspect, down, isSettled = true, change = (sta
     isSettled,
     isAlive,
     reportOf,
+    isSuspect: ({ id, node }) => reportOf(node)?.suspectReplicas?.has(id) === true,
     isAbsent: (node) => !isAlive(node),
     grantedUntilMs: () => 0,
     goneSinceMs: () => undefined,
