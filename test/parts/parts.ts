@@ -64,7 +64,7 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
   "git-install": tests(["packaging/installed-from-git.test.ts"], "the program, installed by npm from a git URL"),
   "stop-orders": tests(["stops/"], "a cluster stops under writers in every order of signals, and is restored"),
   "kill-sweep": {
-    about: "the operator is killed before and after each of its writes",
+    about: "kills and power cuts of nodes under writes, and kills of the operator around each of its writes",
     args: [VITEST, "run", "--maxWorkers=3", "test/sweep/"],
   },
   minio: {
