@@ -92,6 +92,7 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   // Waiting
   "wait for a leader, or": ["lease-rules: FAILOVER_WAIT_MS", "routes: HOLD_MS"],
   "for `minInSyncReplicas` followers": ["FOLLOWERS_WAIT_MS"],
+  "unconfirmed writes of a synchronous table": ["MAX_UNCOMMITTED_BYTES"],
 
   // Time of each table
   "Tables *compete*": ["CONTENDED_MS"],
