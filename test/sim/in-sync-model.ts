@@ -92,6 +92,8 @@ interface Node {
   registeredEpoch: number;
   /** The epoch of the last failover that replaced this node. It gets no lease with an older topology. */
   fencedEpoch: number;
+  /** The last term in which the node stepped down. It has stored that term's successor, and so needs a manager to lead again. */
+  handedTerm: number;
   isSuspect: boolean;
   isRetired: boolean;
   role: Candidacy | Leadership | undefined;
@@ -136,7 +138,7 @@ class Model {
     this.#topology = topology;
     this.#nodes = marks.map((_, id) => ({
       ...{ id, term: 0, log: [], syncedLength: 0, topology, kept: topology, keptAtStart: undefined, role: undefined },
-      ...{ registeredEpoch: 1, fencedEpoch: 0, isSuspect: false, isRetired: false },
+      ...{ registeredEpoch: 1, fencedEpoch: 0, handedTerm: 0, isSuspect: false, isRetired: false },
     }));
   }
 
@@ -332,6 +334,7 @@ class Model {
   #leadWithoutManager(node: Node): void {
     const isUnregistered = node.registeredEpoch === Number.POSITIVE_INFINITY;
     if (!isUnregistered || node.topology.leader !== node.id || node.role !== undefined) return;
+    if (node.topology.term <= node.handedTerm) return;
     if (!this.#nodes.every(({ topology, isRetired }) => topology.leader === node.id && !isRetired)) return;
     const term = Math.max(node.topology.term, ...this.#nodes.map((one) => one.term)) + 1;
     const standings = new Map(this.#nodes.map((one) => [one.id, this.#standingOf(one)]));
@@ -430,8 +433,7 @@ class Model {
     if (this.#confirmedLength(node, role) < log.length) return;
     this.trace.push(`${node.id} steps down for ${id}`);
     node.role = undefined;
-    // A real leader has stored a topology with the successor, and so does not lead without a manager after a restart.
-    node.fencedEpoch = this.#topology.epoch + 1;
+    node.handedTerm = node.term;
     this.#send(node, { kind: "hand-over", follower: id });
   }
 }

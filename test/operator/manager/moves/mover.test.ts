@@ -284,8 +284,8 @@ describe("faults", () => {
     expect([play.leads[0], summaryOf(play)?.running]).toEqual([0, 2]);
   });
 
-  test("a slot of a one-replica table does not fail over to the target of an unfinished move", async () => {
-    const play = await ScriptedNodes.start(3, { replicas: 1 });
+  test("a slot of an asynchronous one-replica table does not fail over to the target of an unfinished move", async () => {
+    const play = await ScriptedNodes.start(3, { replicas: 1, replication: "Asynchronous" });
     play.node(0).stepsDown = false;
     await drain(play, 0);
     await play.pass(2000);
