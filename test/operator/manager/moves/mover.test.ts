@@ -284,14 +284,17 @@ describe("faults", () => {
     expect([play.leads[0], summaryOf(play)?.running]).toEqual([0, 2]);
   });
 
-  test("a slot of an asynchronous one-replica table does not fail over to the target of an unfinished move", async () => {
-    const play = await ScriptedNodes.start(3, { replicas: 1, replication: "Asynchronous" });
+  test.each([
+    ["an asynchronous one-replica table does not fail over", "Asynchronous", 6],
+    ["a synchronous one-replica table fails over, through its in-sync set,", "Synchronous", 0],
+  ] as const)("a slot of %s to the target of an unfinished move", async (_, replication, keptCount) => {
+    const play = await ScriptedNodes.start(3, { replicas: 1, replication });
     play.node(0).stepsDown = false;
     await drain(play, 0);
     await play.pass(2000);
     play.node(0).pulse = "gone";
     await play.pass(4000);
-    expect(play.leads[0]).toBe(6);
+    expect(play.leads[0]).toBe(keptCount);
   });
 
   test("a move does not drop the old replica while another follower lags behind it", async () => {
