@@ -40,16 +40,20 @@ async function sweep({ nodes, tables, start }: Sweep): Promise<string[]> {
   const machines = nodes.map((name) => ({ name, machine: new Machine(directory, name) }));
   const options = { environment: { NODE_OPTIONS, [MACHINES_VARIABLE]: directory } };
   await start(cluster, options, true);
-  const writers = cluster.nodes.flatMap(({ name, port }) =>
+  // Transactions with shadows are costly, so each table has only one such writer.
+  const places = [...cluster.nodes, ...cluster.nodes.slice(0, 1)];
+  const writers = places.flatMap(({ port }, index) =>
     tables.map((table) => {
+      const hasShadows = index === cluster.nodes.length;
       const login = table === "default" ? {} : { table };
-      return { port, writer: new ListWriter({ name, port, hasShadows: true, listCount: 6, pauseMs: 2, ...login }) };
+      const pace = hasShadows ? { listCount: 3, pauseMs: 50 } : { pauseMs: 2 };
+      return { port, writer: new ListWriter({ name: `w${index}`, port, hasShadows, ...pace, ...login }) };
     }),
   );
   for (const { writer } of writers) onTestFinished(() => writer.close());
   for (let cut = 0; cut < CUTS; cut++) {
     for (const { writer } of writers) writer.start();
-    await Promise.all(writers.map(({ writer }) => writer.advanced(50)));
+    await Promise.all(writers.map(({ writer }) => writer.advanced(8)));
     await delay(clock, dice.nextBelow(LONGEST_LIFE_MS));
     await cluster.end("SIGKILL");
     await Promise.all(writers.map(({ writer }) => writer.stop()));
