@@ -53,7 +53,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   "node/options": ["node/base", "node/meta"],
   "node/limits": [...PLANE, "node/options"],
   "node/storage": [...PLANE, "node/options", "node/limits"],
-  "node/standalone": [...DATA, "node/calls"],
+  "node/standalone": SERVING,
   "node/member": [...SERVING, "node/quota"],
   "node/status": [...SERVING, "node/quota", "node/member", "node/storage"],
   "node/node.ts": [
