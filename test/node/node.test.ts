@@ -3,6 +3,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { Cluster, Redis } from "ioredis";
 import { afterEach, beforeEach, expect, it } from "vitest";
+import { THIS_RELEASE } from "../../node/base/transitions.ts";
 import type { RunningNode } from "../../node/node.ts";
 import { RespClient } from "../support/clients/resp-client.ts";
 import { freePort } from "../support/free-port.ts";
@@ -76,7 +77,7 @@ it("each INFO section reports the node's actual state", async () => {
   expect(everything).toContain("cache_bytes:8388608\r\n");
   for (const line of [
     "redis_version:7.0",
-    "pika_version:0.0.0",
+    `pika_version:${THIS_RELEASE.version}`,
     "role:master",
     "connected_slaves:0",
     "binlog_segments:1",
