@@ -146,13 +146,15 @@ export class SetChanges {
   }
 
   #findFailure({ group, node, all }: NodeMarks): readonly [DropReason, readonly Marked[]] | undefined {
-    const { clock, leader, source } = this.#deps;
+    const { clock, grants, leader, source } = this.#deps;
     const nowMs = clock.monotonicMs();
     if (!leader.isLinked(node) && nowMs - this.#unlinkedSinceMs.getOrInsert(node, nowMs) >= UNLINKED_MS)
       return ["unlinked", all];
     const detectionMs = source.current()?.leases?.detectionMs ?? DEFAULT_DETECTION_MS;
     const fault = this.owed.findFault(group, node, detectionMs);
     if (fault === "stalled" || fault === "unwritable") return [fault, all];
+    // A node that has failed over is not waited for again in the slots that it only followed.
+    if (this.#isFenced(node) && grants.isMissed(node)) return ["fenced", all];
     const reason = fault ?? (this.#isFenced(node) ? "fenced" : undefined);
     if (reason === undefined) return undefined;
     const mode = reason === "copying" ? "copying" : "disconnected";
