@@ -244,7 +244,7 @@ async function messageBehindCut(cluster: CutCluster): Promise<void> {
   const subscriber = new Connection(present(leader.node, "a running node"));
   const hasMessage = () => JSON.stringify(subscriber.replies()).includes("message");
   subscriber.send([["SUBSCRIBE", "news"]]);
-  await cluster.world.pass(AT_ONCE_MS);
+  await cluster.set(leader)(OK, 100);
   const repair = cluster.separate([leader.host], hostsOf(others));
   const script = "redis.call('SET', KEYS[1], 1) redis.call('PUBLISH', 'news', 1) return redis.status_reply('OK')";
   const waiting = cluster.begin(leader, [["EVAL", script, "1", cluster.keyOf(0)]]);

@@ -4,7 +4,7 @@ import { present } from "../../../../node/base/assert.ts";
 import { every } from "../../../../node/base/clock.ts";
 import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { withLevel } from "../../../../operator/manager/core/feature-level.ts";
-import { type Cluster, CONVERGE_MS } from "../cluster.ts";
+import { type Cluster, CONVERGE_MS, DETECTION_MS } from "../cluster.ts";
 import { Counter } from "../counters.ts";
 import { FAULTS } from "../faults.ts";
 import type { Machine } from "../machine.ts";
@@ -26,6 +26,12 @@ const PLANNED_PAUSE_MS = 500;
 /** The time limit for the election of a manager and the nodes' start, after everything has lost power. */
 const RESTARTED_MS = 10_000;
 
+/** Of two nodes that cannot reach each other, either may go on. With more, the slots must leave the one that is cut off. */
+function expectReplaced(cluster: Cluster, leader: Machine): void {
+  if (cluster.machines.length > 2 && cluster.slots.some((slot) => cluster.leaderOf(slot) === leader))
+    cluster.world.fail(`late: ${leader.host} is not replaced`);
+}
+
 const LEADER_FAULTS = ["kill", "powerCut", "pause", "suspend", "isolate", "cutFromPeers", "lostDisk"] as const;
 
 /** A leader fails in the middle of a burst of commands. Consecutive seeds cycle through the faults. */
@@ -40,6 +46,31 @@ export async function leaderFails(cluster: Cluster, course: number): Promise<voi
   await FAULTS[name](cluster, leader, name === "lostDisk" ? world.pick([20, UNTIL_THE_END_MS]) : UNTIL_THE_END_MS);
   cluster.sendCommandsEvery(50);
   await expectWrites(cluster, RESUMED_MS);
+  expectReplaced(cluster, leader);
+  await finishWithoutLoss(cluster);
+}
+
+/** A leader's links break and stay cut. It asks for its followers' drop before any of them misses it, and must be refused. */
+export async function leaderLosesLinks(cluster: Cluster): Promise<void> {
+  await cluster.world.pass(WARM_UP_MS + cluster.world.random.nextBelow(500));
+  const [leader] = replicasOfFirst(cluster);
+  FAULTS.cutFromPeers(cluster, leader, UNTIL_THE_END_MS);
+  FAULTS.resetLinks(cluster, leader);
+  await cluster.world.pass(DETECTION_MS);
+  await expectWrites(cluster, RESUMED_MS - DETECTION_MS);
+  expectReplaced(cluster, leader);
+  await finishWithoutLoss(cluster);
+}
+
+/** A leader of an idle table hangs. After the failover, the slots that it only followed must not wait for it again. */
+export async function idleLeaderHangs(cluster: Cluster): Promise<void> {
+  const { world } = cluster;
+  const [leader] = replicasOfFirst(cluster);
+  cluster.sendCommandsEvery(UNTIL_THE_END_MS);
+  await world.pass(WARM_UP_MS);
+  await FAULTS.pause(cluster, leader, UNTIL_THE_END_MS);
+  await world.pass(RESUMED_MS, () => cluster.slots.every((slot) => cluster.leaderOf(slot) !== leader));
+  await expectWrites(cluster, 500);
   await finishWithoutLoss(cluster);
 }
 
@@ -61,6 +92,7 @@ export async function cutBehindFullLink(cluster: Cluster): Promise<void> {
   cluster.expectNoDrops();
   FAULTS.cutFromPeers(cluster, leader, UNTIL_THE_END_MS);
   await expectWrites(cluster, RESUMED_MS);
+  expectReplaced(cluster, leader);
   load.cancel();
   await finishWithoutLoss(cluster);
   const lostMs = await counter.measureLossMs(present(follower.node, "a running node"));

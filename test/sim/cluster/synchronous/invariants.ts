@@ -98,7 +98,9 @@ export class SetInvariants {
 
   #noteChange({ table, slot }: Pick<Entry, "table" | "slot">, now: SlotAssignment, before?: SlotAssignment): void {
     const wasMarked = (id: ReplicaId) => before?.replicas.some((one) => one.id === id && isMarked(one));
-    const dropCount = now.replicas.filter((one) => !isMarked(one) && wasMarked(one.id) && one.id !== now.move?.from).length;
+    const dropCount = now.replicas.filter(
+      (one) => !isMarked(one) && wasMarked(one.id) && one.id !== now.move?.from,
+    ).length;
     this.dropCount += dropCount;
     if (dropCount > 0) this.#world.count("drops");
     if (!hasSetMembers(now) || (now.acceptsLoss && now.term !== before?.term)) {

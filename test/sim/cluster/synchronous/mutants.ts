@@ -99,8 +99,8 @@ export const SYNCHRONOUS_MUTANTS: Readonly<Record<string, Mutant>> = {
       ["{ table, others, isTogether }: Wanted", "{ table, slot, others, isTogether }: Wanted"],
       ["isTogether ? ", "isTogether ? [table, slot].join() : false ? "],
     ],
-    foundBy: /^(lost write|vanished read|half a transaction)/,
-    story: "transactions",
+    foundBy: /^early transaction/,
+    story: "synchronous/transactionBehindCut",
   },
   "read-past-gate": {
     file: SYNC_SLOT,
@@ -118,7 +118,7 @@ export const SYNCHRONOUS_MUTANTS: Readonly<Record<string, Mutant>> = {
     file: SET_CHANGES,
     edits: [["found.replica.isSetMember && !mayDrop(found.replica.node, reason)", "false"]],
     foundBy: /^late/,
-    story: "synchronous/leaderFails",
+    story: "synchronous/leaderLosesLinks",
   },
   "keep-restored-marks": {
     file: "operator/manager/recovery/core/adopt-sets.ts",

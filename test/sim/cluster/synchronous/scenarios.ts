@@ -10,7 +10,9 @@ import {
   cutBehindFullLink,
   followerFails,
   followerFailsWithoutManagers,
+  idleLeaderHangs,
   leaderFails,
+  leaderLosesLinks,
   overloadedFollower,
   plannedWork,
 } from "./fault-stories.ts";
@@ -20,6 +22,7 @@ import {
   outThenDeath,
   restoredMetadata,
   staleRequests,
+  transactionBehindCut,
   unsyncedSuccessor,
 } from "./set-stories.ts";
 
@@ -36,7 +39,9 @@ const withWitness = (nodes: number) => ({ nodes: Math.max(3, nodes), replicas: 2
 const STORIES = new Map<Story, (nodes: number, course: number) => Partial<Shape>>([
   [leaderFails, () => ({})],
   [cutBehindFullLink, (nodes) => ({ ...withWitness(nodes), planeOptions: { segmentBytes: 1024 * 1024 } })],
+  [leaderLosesLinks, () => ({})],
   [followerFails, () => ({})],
+  [idleLeaderHangs, () => ({ leaders: "Spread" })],
   [blackout, (nodes, course) => [{ nodes: 1, replicas: 1 }, { replicas: 1 }, { nodes }, { nodes }][course % 4] ?? {}],
   [plannedWork, () => ({})],
   [overloadedFollower, () => ({})],
@@ -47,6 +52,7 @@ const STORIES = new Map<Story, (nodes: number, course: number) => Partial<Shape>
   [unsyncedSuccessor, () => ({ replicas: 2, fsync: "no" })],
   [idleFailover, () => ({ replicas: 2 })],
   [staleRequests, (nodes) => ({ ...withWitness(nodes), leaders: "Together" })],
+  [transactionBehindCut, () => ({ leaders: "Together", slots: 4 })],
   [restoredMetadata, withWitness],
 ]);
 

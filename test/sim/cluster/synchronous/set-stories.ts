@@ -5,6 +5,7 @@ import { hasSucceeded } from "../clients.ts";
 import { type Cluster, CONVERGE_MS } from "../cluster.ts";
 import { FAULTS } from "../faults.ts";
 import { MANAGER_HOSTS } from "../managers.ts";
+import { Transactions } from "../transactions.ts";
 import {
   awaitMark,
   cutLink,
@@ -91,6 +92,22 @@ export async function idleFailover(cluster: Cluster): Promise<void> {
   const log = [...follower.data.host.all()].find(({ slot }) => slot === 0);
   if (log?.last.term !== log?.term)
     world.fail(`unopened term: ${follower.host} has served without an entry of its term`);
+  await finishWithoutLoss(cluster);
+}
+
+/** While no follower can acknowledge a transaction, no client may learn of it, whichever slot its call goes to. */
+export async function transactionBehindCut(cluster: Cluster): Promise<void> {
+  const { world, shape } = cluster;
+  const [leader, ...followers] = replicasOfFirst(cluster);
+  const node = present(leader.node, "a running node");
+  const clients = new Transactions(world, shape.slots);
+  cluster.sendCommandsEvery(UNTIL_THE_END_MS);
+  await world.pass(100);
+  for (const { host } of followers) cutLink(cluster, leader.host, host);
+  clients.write(node);
+  for (let count = 0; count < 8; count++) clients.read(node);
+  await world.pass(100);
+  if (clients.acknowledged.length + clients.shown.size > 0) world.fail("early transaction: no follower has it");
   await finishWithoutLoss(cluster);
 }
 
