@@ -69,6 +69,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "kube-chart": long("kube-chart"),
   "kube-data": long("kube-data"),
   "kube-faults": long("kube-faults"),
+  "kube-upgrade": long("kube-upgrade"),
   "kube-backup": long("kube-backup"),
   "kube-standby": long("kube-standby"),
   "kube-volumes": long("kube-volumes"),

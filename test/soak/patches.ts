@@ -41,8 +41,8 @@ export const LEAKS: Readonly<Record<string, Patch>> = {
   /** The manager blocks now and then, for longer as it ages: 25 ms after one minute, and 100 ms after two. */
   latency: append(
     "operator/manager/api/server.ts",
-    'case "/healthz":',
-    "if (Math.random() < 0.1) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, (process.uptime() / 12) ** 2);",
+    'app.get("/healthz", (c) =>',
+    "void (Math.random() < 0.1 && Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, (process.uptime() / 12) ** 2)) ??",
   ),
 };
 

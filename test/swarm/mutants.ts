@@ -84,8 +84,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
         edits: [
           ["MAX_UNCOMMITTED_ENTRIES = 8", "MAX_UNCOMMITTED_ENTRIES = 32"],
           [
-            "slot.isLeading && (slot.commitIndex < index || !slot.isServing)",
-            "slot.isServing && slot.commitIndex < index",
+            "slot.isLeading && !slot.isStalled && (slot.finalIndex < index || (slot.isConsistent && !slot.isServing))",
+            "slot.isServing && !slot.isStalled && slot.finalIndex < index",
           ],
         ],
       },

@@ -31,7 +31,7 @@ const readVersion = () => JSON.parse(readFileSync(join(dataDir, "identity.json")
 
 test.each([
   ["Approximate", APPROXIMATE, {}, 4, 33],
-  ["Exact", {}, APPROXIMATE, 2, 32],
+  ["Exact", {}, APPROXIMATE, 3, 32],
 ])("a directory that was created with %s refuses the other choice", async (stored, first, other, version, length) => {
   await runOnce(first, "SET k v");
   expect(readVersion()).toBe(version);

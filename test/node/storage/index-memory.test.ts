@@ -3,8 +3,7 @@ import { SystemClock } from "../../../node/base/clock.ts";
 import { memoryBudget } from "../../../node/limits/memory.ts";
 import { IndexMemory } from "../../../node/storage/index-memory.ts";
 
-const rocks = { indexBytes: 40, memtableBytes: 0 };
-const memory = { ...memoryBudget(2 ** 30, 0), rocks, cacheBytes: 200, bufferBytes: 300 };
+const memory = { ...memoryBudget(2 ** 30, 0), indexBytes: 40, cacheBytes: 200, bufferBytes: 300 };
 const warned = (words: string) => expect.stringContaining(words);
 
 test.each([

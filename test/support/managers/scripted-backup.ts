@@ -1,5 +1,6 @@
 /** Wraps `ScriptedNodes` with the manager API calls and the archiver reports for backup and restore. */
 
+import { onTestFinished } from "vitest";
 import { present } from "../../../node/base/assert.ts";
 import {
   type BackupReport,
@@ -14,6 +15,7 @@ import type { RestoreSource } from "../../../node/meta/tables/restore-source.ts"
 import { answerStatus, answerTable, type Question } from "../../../operator/manager/api/answers.ts";
 import { answerBackups } from "../../../operator/manager/api/backup-steps.ts";
 import { findTable } from "../../../operator/manager/core/cluster-state.ts";
+import { slotsLedBy } from "../../../operator/manager/core/slot-changes.ts";
 import { tableSpec } from "./cluster-states.ts";
 import { ScriptedNodes } from "./scripted-nodes.ts";
 
@@ -56,6 +58,32 @@ export class ScriptedBackup {
   sent(name = "t") {
     const { id } = present(findTable(this.play.state, name), "the table").table;
     return present(this.play.session.feed.current?.tables.get(id), "the table");
+  }
+
+  /**
+   * Makes each node report its `index` as its log position. Node 1's clock is behind.
+   * Returns the set of the nodes that report no slots, which the caller may change.
+   */
+  answerPositions(): Set<number> {
+    const { play } = this;
+    const silent = new Set<number>();
+    const ended = new AbortController();
+    onTestFinished(() => ended.abort());
+    play.check = () => {
+      const { relay } = play.session.insight;
+      for (const number of relay.isWatched ? [0, 1] : []) {
+        const { nodeId } = play.node(number);
+        void relay.poll(nodeId, ended.signal).then(({ questions }) => {
+          const { index } = play.node(number);
+          const led = silent.has(number) ? [] : slotsLedBy(play.state, nodeId);
+          const slots = led.map((one): [typeof one.table, number, number, number, number] => [
+            ...([one.table, one.index, one.slot.term, index, 9000 - number] as const),
+          ]);
+          for (const { id } of questions) relay.noteAnswer({ nodeId, id, answer: { kind: "positions", slots } });
+        });
+      }
+    };
+    return silent;
   }
 
   async configure(backup: BackupSpec | undefined): Promise<void> {

@@ -54,10 +54,11 @@ test("a backup request is refused with the reason if backups are off, a table is
 
 test("a backup request fails only once every archiver has given up on it, and its name can then be reused", async () => {
   const cluster = await ScriptedBackup.start({});
+  cluster.answerPositions();
   await cluster.report();
   await create(cluster, NIGHTLY);
   await cluster.report({ backups: [{ ...NIGHTLY, state: "pending" }] });
-  await cluster.play.pass(50);
+  await cluster.play.pass(600);
   for (const state of ["pending", "failed"] as const) {
     await cluster.report({ run: "b".repeat(16), backups: [FAILED] });
     await cluster.report({ backups: [{ ...FAILED, state }] });

@@ -1,37 +1,20 @@
 /** The manager records a named backup's moment from the leaders' answers, without an archiver. */
 
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { decodePositions, encodePositions } from "../../../../node/meta/api/backup-moment.ts";
 import { answerDeleteBackup, answerHoldBackups } from "../../../../operator/manager/api/backup-steps.ts";
 import { findLackOfRoom, joinLogEnds, makeMoment } from "../../../../operator/manager/backup/core/backup-moments.ts";
-import { slotsLedBy } from "../../../../operator/manager/core/slot-changes.ts";
 import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const X = { id: "1", name: "x" };
 
-/** Starts two nodes. Each node reports its `index` as its log position, and node 1's clock is behind. */
+/** Starts two nodes that answer the manager's questions for their log positions. */
 async function start(spec = {}) {
   const cluster = new ScriptedBackup(await ScriptedNodes.onMachines(["a", "b"], { slots: 2 }));
   const { play } = cluster;
-  const silent = new Set<number>();
-  const ended = new AbortController();
-  onTestFinished(() => ended.abort());
-  play.check = () => {
-    const { relay } = play.session.insight;
-    for (const number of relay.isWatched ? [0, 1] : []) {
-      const { nodeId } = play.node(number);
-      void relay.poll(nodeId, ended.signal).then(({ questions }) => {
-        const { index } = play.node(number);
-        const led = silent.has(number) ? [] : slotsLedBy(play.state, nodeId);
-        const slots = led.map((one): [typeof one.table, number, number, number, number] => [
-          ...([one.table, one.index, one.slot.term, index, 9000 - number] as const),
-        ]);
-        for (const { id } of questions) relay.noteAnswer({ nodeId, id, answer: { kind: "positions", slots } });
-      });
-    }
-  };
+  const silent = cluster.answerPositions();
   await cluster.configure(spec);
   await cluster.report();
   const wanted = async () => {
