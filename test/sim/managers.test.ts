@@ -3,6 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { OperatingError } from "../../node/base/errors.ts";
 import { Prng } from "../../node/base/prng.ts";
+import { hasSetMembers } from "../../node/meta/topology/in-sync-set.ts";
 import { isRetired } from "../../operator/manager/core/cluster-state.ts";
 import { VirtualClock } from "../support/clocks/virtual-clock.ts";
 import { tableSpec } from "../support/managers/cluster-states.ts";
@@ -85,7 +86,11 @@ class Run {
         : session.putTable(`t${random.nextBelow(3)}`, {
             owner: "o",
             generation,
-            spec: tableSpec({ slots: 8, replicas: 1 + random.nextBelow(3) }),
+            spec: tableSpec({
+              slots: 8,
+              replicas: 1 + random.nextBelow(3),
+              replication: generation % 3 === 0 ? "Asynchronous" : undefined,
+            }),
           });
     // A deposed manager must refuse the write. Any other kind of error stays unhandled, and fails the run.
     done.catch((error: unknown) => {
@@ -105,7 +110,7 @@ describe("managers under faults", () => {
         await run.pass(100 * (1 + run.world.random.nextBelow(8)));
       }
       // End the faults. One manager must then lead, all nodes must have its topology, and each slot with a
-      // replica must have a leader.
+      // replica that may lead must have a leader.
       run.world.lossShare = 0;
       for (const manager of run.managers) manager.resume();
       await run.pass(15_000);
@@ -119,7 +124,10 @@ describe("managers under faults", () => {
       }
       for (const slots of state.assignments.values()) {
         for (const slot of slots) {
-          const isLost = slot.replicas.every((replica) => isRetired(state, replica.node));
+          const successors = hasSetMembers(slot)
+            ? slot.replicas.filter(({ isSetMember }) => isSetMember)
+            : slot.replicas;
+          const isLost = successors.every((replica) => isRetired(state, replica.node));
           expect(slot.leader === -1).toBe(isLost);
         }
       }

@@ -8,6 +8,7 @@ import { describe, expect, test } from "vitest";
 import { Prng } from "../../node/base/prng.ts";
 import type { StatusReply } from "../../node/meta/api/manager-api.ts";
 import type { TableId } from "../../node/meta/ids.ts";
+import { hasSetMembers } from "../../node/meta/topology/in-sync-set.ts";
 import type { Replica, Topology } from "../../node/meta/topology/topology.ts";
 import { answerStatus } from "../../operator/manager/api/answers.ts";
 import { findTable } from "../../operator/manager/core/cluster-state.ts";
@@ -25,8 +26,10 @@ class Run {
   #generation = 1;
   /** The hashSeeds of the tables that their owners deleted. */
   readonly deleted = new Set<string>();
+  readonly #replication: "Asynchronous" | undefined;
 
   constructor(seed: number) {
+    this.#replication = seed % 3 === 2 ? "Asynchronous" : undefined;
     this.world = new RestoredHistory(new Prng(seed), NODE_COUNT);
   }
 
@@ -35,7 +38,11 @@ class Run {
   }
 
   async declareTable(name: string): Promise<void> {
-    const spec = tableSpec({ slots: SLOTS, replicas: 1 + this.world.random.nextBelow(2) });
+    const spec = tableSpec({
+      slots: SLOTS,
+      replicas: 1 + this.world.random.nextBelow(2),
+      replication: this.#replication,
+    });
     const { status } = await this.world.session.putTable(name, { owner: "o", generation: this.#generation++, spec });
     expect(status).toBe(200);
   }
@@ -73,12 +80,14 @@ class Run {
     await this.world.session.deleteTable(name, { owner: "o", generation: this.#generation++ });
   }
 
-  /** Wipes the node's disk, unless it holds the last complete replica of a slot. No recovery could bring such data back. */
+  /** Wipes the node's disk, unless it holds a slot's last complete replica or set member. No recovery could replace those. */
   async loseDisk(node: HistoryNode): Promise<void> {
     for (const [id, slots] of this.state.assignments) {
       for (const [index, { replicas }] of slots.entries()) {
         const others = replicas.filter((replica) => replica.node !== node.id);
-        if (others.length < replicas.length && !others.some((one) => this.isWhole(`${id}/${index}`, one))) return;
+        const mayLead = (one: Replica) =>
+          this.isWhole(`${id}/${index}`, one) && (one.isSetMember || !hasSetMembers({ replicas }));
+        if (others.length < replicas.length && !others.some(mayLead)) return;
       }
     }
     node.wipe();

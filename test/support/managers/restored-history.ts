@@ -7,7 +7,7 @@
 
 import type { Prng } from "../../../node/base/prng.ts";
 import type { RegisterReply, ReplicaPosition, TopologyReply } from "../../../node/meta/api/manager-api.ts";
-import type { ClusterId, NodeId, ReplicaId } from "../../../node/meta/ids.ts";
+import type { ClusterId, NodeId, ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { decodeTopology, encodeTopology } from "../../../node/meta/topology/codec.ts";
 import { applyDelta } from "../../../node/meta/topology/delta.ts";
@@ -20,6 +20,8 @@ import { registerRequest } from "./cluster-states.ts";
 import { findRoute } from "./find-route.ts";
 import { createLoneSession } from "./lone-session.ts";
 import { MemoryMetadata, MemoryMetadataStore } from "./memory-metadata-store.ts";
+import { listSetChanges } from "./set-requests.ts";
+import { reportLeaseVotes } from "./simulated-managers.ts";
 
 const CLUSTER = "c".repeat(32) as ClusterId;
 
@@ -160,10 +162,25 @@ export class HistoryNode {
       load: { opsPerSecond: 0, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [] },
       positions: this.#positions(),
       peers: [],
+      ...reportLeaseVotes(this.topology),
       displacedTables: this.topology === undefined ? [] : listDisplaced(this.topology),
     });
     if ((reply.body as { mustRegister: boolean }).mustRegister) await this.#register(session);
     await this.#follow(session);
+    await this.#changeSets(session);
+  }
+
+  /** Asks to drop the followers that are gone, and to admit those that are complete. */
+  async #changeSets(session: LeaderSession): Promise<void> {
+    for (const { key, slot, held } of this.led()) {
+      const [table, index] = key.split("/").map(Number) as [TableId, number];
+      const changes = listSetChanges([{ table, index, slot }], this.id, ({ node }) => {
+        const follower = this.#world.nodes.find((one) => one.id === node && !one.isDown);
+        if (follower === undefined) return "unlinked";
+        return follower.held.get(key)?.isWhole ? undefined : "late";
+      });
+      if (changes && held.isWhole) await session.sets.change({ nodeId: this.id, startId: this.#startId, ...changes });
+    }
   }
 
   /** Yields the slots that this node leads, with their replicas. Throws if a replica's data belongs to another table. */

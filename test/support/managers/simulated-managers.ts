@@ -8,7 +8,7 @@ import type { Clock } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import type { Prng } from "../../../node/base/prng.ts";
-import type { RegisterReply, ReplicaPosition } from "../../../node/meta/api/manager-api.ts";
+import type { HeartbeatRequest, RegisterReply, ReplicaPosition } from "../../../node/meta/api/manager-api.ts";
 import type { ClusterId, NodeId } from "../../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { decodeTopology } from "../../../node/meta/topology/codec.ts";
@@ -48,6 +48,12 @@ interface ManagerSetup {
 
 export function randomHexOf(random: Prng, sizeBytes: number): string {
   return Array.from({ length: sizeBytes }, () => random.nextBelow(256).toString(16).padStart(2, "0")).join("");
+}
+
+/** Returns the heartbeat's fields for a node that has stored `topology`, and has never given a lease vote. */
+export function reportLeaseVotes(topology: Topology | undefined): Pick<HeartbeatRequest, "keptEpoch" | "promises"> {
+  const retired = [...(topology?.nodes.values() ?? [])].filter(({ state }) => state === "retired");
+  return { keptEpoch: topology?.epoch ?? 0, promises: retired.map(({ id }) => [id, 0]) };
 }
 
 export class SimulatedManager {
@@ -224,6 +230,7 @@ export class SimulatedNode {
           positions: this.#positions(),
           load: { opsPerSecond: 0, connectedClients: 0, memoryBytes: 0, diskBytes: 0, tables: [] },
           peers: [],
+          ...reportLeaseVotes(this.topology),
         });
       }
       if (start !== this.#startId) return;

@@ -243,11 +243,14 @@ async function messageBehindCut(cluster: CutCluster): Promise<void> {
   const [leader, ...others] = cluster.roles;
   const subscriber = new Connection(present(leader.node, "a running node"));
   const hasMessage = () => JSON.stringify(subscriber.replies()).includes("message");
+  const script = "redis.call('INCR', KEYS[1]) redis.call('PUBLISH', 'news', 1) return redis.status_reply('OK')";
+  const run = () => cluster.begin(leader, [["EVAL", script, "1", cluster.keyOf(0)]]);
+  // A script's first run waits until the other nodes have the script.
+  await run()(OK, WAIT_MS);
   subscriber.send([["SUBSCRIBE", "news"]]);
-  await cluster.set(leader)(OK, 100);
+  await cluster.world.pass(AT_ONCE_MS);
   const repair = cluster.separate([leader.host], hostsOf(others));
-  const script = "redis.call('SET', KEYS[1], 1) redis.call('PUBLISH', 'news', 1) return redis.status_reply('OK')";
-  const waiting = cluster.begin(leader, [["EVAL", script, "1", cluster.keyOf(0)]]);
+  const waiting = run();
   await waiting(/no reply/, 100);
   if (hasMessage()) throw new Error("early message: a subscriber has learned of a write that is not confirmed");
   repair();
