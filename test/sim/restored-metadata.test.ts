@@ -266,12 +266,12 @@ test("reused table ids never expose another table's data, and restoring the copy
   expect(findTable(run.state, "beta")?.table.id).toBe(
     [...before.tables.values()].find(({ name }) => name === "alpha")?.id,
   );
-  // Set up the worst case: the manager reaches the same epoch as the nodes, but with a different topology.
-  for (let i = 0; run.state.epoch < before.epoch; i++) {
+  // Set up the worst case: the manager passes the nodes' epoch, and so takes their topology for an earlier one of its own.
+  for (let i = 0; run.state.epoch <= before.epoch; i++) {
     const spec = { nodes: NODE_COUNT, adminPasswordHashes: [String(i % 10).repeat(64)] };
     await world.session.putCluster({ owner: "o", generation: 2 + i, spec });
   }
-  expect(run.state.epoch).toBe(before.epoch);
+  expect(run.state.epoch).toBeGreaterThan(before.epoch);
   // Set the clock back to the present, and elect a manager that derives epochs and ids from it.
   world.clock.jumpWall(3 * 365 * 24 * 3600 * 1000);
   await world.elect();

@@ -128,7 +128,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   "keep-stop-record-after-start": {
     file: "operator/manager/failover/core/complete-followers.ts",
     edits: [["record?.startId === state.nodes.get(of)?.startId", "true"]],
-    foundBy: /^(lost write|two entries)/,
+    foundBy: /^(lost write|two entries|incomplete member)/,
     story: "stopOfEverything",
   },
   "keep-stop-record-after-promise": {
