@@ -55,7 +55,8 @@ export async function underLoad(
 
 /** Waits until the table keeps the promise of this mode, and the cluster is ready. */
 export async function awaitMode(cluster: ProcessCluster, table: string, mode: TableMode): Promise<void> {
-  await expect.poll(() => cluster.ask((client) => client.table(table)), { timeout: 60_000 }).toMatchObject({ mode });
+  const hasMode = async () => (await cluster.ask((client) => client.table(table))).mode === mode;
+  await waitFor(hasMode, { what: `the mode ${mode}`, timeoutMs: 60_000 });
   await cluster.whenReady();
 }
 
