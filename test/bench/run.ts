@@ -101,7 +101,11 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   "slow-reads": ["Slow reads", benchSlowReads],
   "slow-follower": ["A follower with slow reads", benchSlowFollower],
   restart: ["Restart after a kill", benchRestart],
-  failover: ["Failover and hand-over", benchFailover],
+  failover: ["Failover and hand-over", ({ rounds }) => benchFailover({ rounds, mode: "Asynchronous" })],
+  "failover-synchronous": [
+    "The same in the default table",
+    ({ rounds }) => benchFailover({ rounds, mode: "Synchronous" }),
+  ],
   synchronous: ["The price of the default table", benchSynchronous],
   consistent: ["Consistent tables", benchConsistent],
   "idle-slots": ["Idle consistent slots", benchIdleSlots],
@@ -195,7 +199,7 @@ async function main(): Promise<void> {
     const part = PARTS[name];
     if (!part) throw new Error(`There is no benchmark ${name}. make bench PART=help lists them.`);
     const [title, run] = part;
-    if (name === "failover" && !(hasEtcd() && canRun("the benchmark of failovers", findSealLack()))) continue;
+    if (name.startsWith("failover") && !(hasEtcd() && canRun("the benchmark of failovers", findSealLack()))) continue;
     if (name.startsWith("beyond-memory") && !canLimitMemory()) continue;
     if (
       (name === "modules" || name === "kvrocks" || name === "synchronous") &&

@@ -57,7 +57,7 @@ export async function benchConsistent(options: Options): Promise<string> {
   }
   const parts = [METHOD, lines.join("\n"), formatJudgement(judged)];
   if (hasEtcd() && canRun("the benchmark of elections", findSealLack()))
-    parts.push(await benchFailover({ rounds: options.rounds, isConsistent: true }));
+    parts.push(await benchFailover({ rounds: options.rounds, mode: "Consistent" }));
   return parts.join("\n\n");
 }
 

@@ -19,7 +19,8 @@ import { verdictOf } from "../harness/judgement.ts";
 import { percentileOf, spreadOf } from "../harness/statistics.ts";
 import type { FailoverOptions } from "./failover.ts";
 
-const { rounds, isConsistent } = readSealedInput<FailoverOptions>();
+const { rounds, mode } = readSealedInput<FailoverOptions>();
+const isConsistent = mode === "Consistent";
 const REPLICAS = isConsistent ? 3 : 2;
 const SLOTS = 64;
 const WRITERS = 4;
@@ -28,7 +29,7 @@ const PATIENCE_MS = 90_000;
 /** Each fault starts after a random delay of up to this long, so that samples do not synchronize with the lease renewals. */
 const JITTER_MS = 150;
 const KEYS = keysOf("default", SLOTS);
-const METHOD = `Three nodes, three managers and three members of etcd under \`pika up\` with default settings, and a table of ${SLOTS} slots × ${REPLICAS}. ${WRITERS} clients of another node
+const METHOD = `Three nodes, three managers and three members of etcd under \`pika up\` with default settings, and a table of ${SLOTS} slots × ${REPLICAS} in the mode ${mode}. ${WRITERS} clients of another node
 write to ${WRITERS} of the victim's slots, each up to ${PACE_MS} ms after its last reply. A sample is the longest time between two acknowledged writes of one slot
 during one fault, or one update of all nodes. A lost machine carries a node, a manager and a member of etcd, and falls silent.
 Floor and goal are for the p99, which is the longest sample where there are fewer than 100.`;
@@ -48,7 +49,7 @@ const table = {
   clusterRef: { name: CLUSTER },
   slots: SLOTS,
   replicas: REPLICAS,
-  consistency: isConsistent ? "Consistent" : "Asynchronous",
+  ...(isConsistent ? { consistency: mode } : { replication: mode }),
 };
 const setup = { cluster: { nodes: { replicas: 3 }, manager: { replicas: 3 } }, tables: { default: table } };
 const cluster = new SwarmCluster(describeProgram(PIKA), { setup, seed: 0, hasRealDisks: true });

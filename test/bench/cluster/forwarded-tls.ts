@@ -80,7 +80,7 @@ type Identity = MemberOptions["tls"];
 async function start(cluster: ProcessCluster, identity: (name: string) => Promise<Identity>): Promise<Asked> {
   await cluster.startManager({ tls: await identity("manager") });
   for (const name of ["node-0", "node-1"]) await cluster.startNode({ tls: await identity(name) });
-  await cluster.create({ slots: 1, replicas: 1 });
+  await cluster.create({ slots: 1, replicas: 1, replication: "Asynchronous" });
   const { nodes } = cluster;
   const client = await RespClient.connect(nodes[0]?.port ?? 0);
   const slots = (await client.ask("CLUSTER", "SLOTS")) as [number, number, [string, number]][];
