@@ -11,6 +11,7 @@ import { type Clock, SystemClock } from "../../../node/base/clock.ts";
 import { messageOf } from "../../../node/base/errors.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import { environmentName, flagName, type OptionValues, readOptions } from "../../../node/base/options.ts";
+import { refusalOfError } from "../../../operator/manager/core/store-refusal.ts";
 import type { Manager, ManagerOptions } from "../../../operator/manager/manager.ts";
 import { followEtcdCredentials, readEtcdCredentials } from "../../../operator/manager/store/etcd-credentials.ts";
 import { EtcdMetadataStore } from "../../../operator/manager/store/etcd-store.ts";
@@ -118,7 +119,7 @@ export class EtcdManager {
   }
 
   #note(error: unknown): void {
-    this.#endedWith = messageOf(error);
+    this.#endedWith = JSON.stringify(refusalOfError(error)) ?? messageOf(error);
     this.#endedMs = clock.monotonicMs();
     this.#restartCount++;
   }
