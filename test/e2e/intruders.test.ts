@@ -251,7 +251,7 @@ describe("a starting node", () => {
 
   test("exits if its data directory belongs to another cluster", async () => {
     const data = fresh("other-cluster");
-    const identity = { formatVersion: 3, engine: "RocksDB", clusterId: OTHER_CLUSTER, nodeId: STRANGER };
+    const identity = { formatVersion: 4, engine: "RocksDB", clusterId: OTHER_CLUSTER, nodeId: STRANGER };
     writeFileSync(join(data, "identity.json"), JSON.stringify({ ...identity, hasData: false }));
     const node = startNode({ data });
     expect(await node.ended()).toBe(1);

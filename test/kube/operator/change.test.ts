@@ -183,7 +183,7 @@ describe.runIf(hasControlPlane())("changes to a running cluster", () => {
     expect(await uids()).toEqual(before);
     await place.ready("pikatables", "orders");
     const config = await place.api.get<{ data: object }>(place.path("v1", "configmaps", "demo-manager"));
-    expect(config.data).toEqual({ PIKA_CLUSTER_ID: status?.clusterID });
+    expect(config.data).toEqual({ PIKA_CLUSTER_ID: status?.clusterID, PIKA_RAISE_HELD_LEVEL: "true" });
     await edit({ deletionPolicy: "Delete" });
     await waitFor(async () => (await owners()).every((count) => count === 1));
     await remove();
