@@ -163,8 +163,10 @@ function managerPart(manager: ClusterObservation["manager"], previous: ClusterSt
   const { status } = manager;
   const { total, withLeader, underReplicated, migrating = 0 } = status.slots;
   const move = status.moves ? isMoving(status.moves) && { percent: status.moves.percent } : previous.move;
+  // A new cluster's first spec chooses its level. Until then, the managers report the lowest.
+  const featureLevel = manager.cluster.spec === null ? previous.featureLevel : String(status.featureLevel);
   return {
-    featureLevel: String(status.featureLevel),
+    ...(featureLevel && { featureLevel }),
     managerLeader: new URL(status.leader.url).hostname.split(".")[0] ?? "",
     epoch: status.epoch,
     tables: { total: status.tables.total, ready: status.tables.ready },

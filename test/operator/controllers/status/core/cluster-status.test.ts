@@ -375,6 +375,13 @@ describe("failover", () => {
     expect(reconcile({ ...back, live }).condition("Stalled")).toMatch(/UnsupportedVersion: .*cannot be lowered/);
   });
 
+  test("a new cluster has no feature level until its managers have the spec, so no rise is reported", () => {
+    const manager = leads(3, { featureLevel: 7 });
+    const first = observe({}, { manager: { ...manager, cluster: { ...manager.cluster, owner: null, spec: null } } });
+    expect(reconcile(first).status.featureLevel).toBeUndefined();
+    expect(reconcileAgain(first, at({})).events.join()).not.toContain("FeatureLevelRaised");
+  });
+
   test("the Available condition says why slots refuse writes", () => {
     const findings = [makeFinding("NoFailoverCandidate", { title: "", text: "run it" })];
     expect(reconcile(at({ findings })).condition("Available")).toBe("False NoFailoverCandidate: run it");
