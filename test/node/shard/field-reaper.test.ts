@@ -1,6 +1,6 @@
 /** Tests expired hash fields: which node removes them, how replicas and WATCH see that, and how long they remain stored. */
 
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { isNoExpiry } from "../../../backup/standby/source/later-entries.ts";
 import { Argv } from "../../../node/base/argv.ts";
 import { EntryHeader, readHeader, viewOf } from "../../../node/binlog/entry.ts";
@@ -8,6 +8,7 @@ import { lookups } from "../../../node/datatypes/record.ts";
 import { parseEventClasses } from "../../../node/meta/event-classes.ts";
 import type { ReplicaId } from "../../../node/meta/ids.ts";
 import type { WatchMark } from "../../../node/meta/watch-mark.ts";
+import { Leaderships } from "../../../node/shard/replica/leaderships.ts";
 import { peekRecord } from "../../../node/shard/slot-data.ts";
 import { TestDataPlane, TestDisk } from "../../support/storage/test-data-plane.ts";
 import { TABLE } from "../../support/storage/test-log.ts";
@@ -196,8 +197,18 @@ describe.each([
       const atMs = node.clock.wallMs() + 1000;
       await stall(node, 1500);
       lookups.expiredMs = 0;
-      await run(node, line);
-      expect(lookups.expiredMs).toBe(atMs);
+      // The leaderships take the time as soon as the command has run.
+      const taken: number[] = [];
+      const { noteExpiries } = Leaderships.prototype;
+      const spy = vi.spyOn(Leaderships.prototype, "noteExpiries").mockImplementation(function (
+        this: Leaderships,
+        only,
+      ) {
+        taken.push(lookups.expiredMs);
+        noteExpiries.call(this, only);
+      });
+      await run(node, line).finally(() => spy.mockRestore());
+      expect(Math.max(...taken)).toBe(atMs);
     },
   );
 });
