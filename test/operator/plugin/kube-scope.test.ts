@@ -72,7 +72,7 @@ test.each(["backup create now", "backup list", "changes --table t", "lost-writes
     writeFileSync(script, readFileSync(script, "utf8").replace('"featureLevel":"7"', '"featureLevel":"6"'));
     const { printed, calls } = await run(...line.split(" "));
     expect(printed).toMatch(/^PikaCluster demo is at feature level 6, .*upgrade the cluster/);
-    expect(calls.at(-1)).toContain("get pikaclusters");
+    expect(calls.at(-1)).toMatch(/^get \S+ pikaclusters\.pika\.io /);
   },
 );
 
