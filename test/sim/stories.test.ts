@@ -72,7 +72,8 @@ test(`slots leave a stalled or slow disk and stay away, but remain on a disk at 
 test(`after a full shutdown, followers replace a missing leader only if they have all its writes (seeds from ${first})`, {
   timeout: hangLimitMs(),
 }, async () => {
-  const results = await Array.fromAsync(runJob({ first, count: Math.max(6, budget(12)), story: "stopOfEverything" }));
+  // It takes 18 seeds to play each of the six courses with an asynchronous table too.
+  const results = await Array.fromAsync(runJob({ first, count: Math.max(18, budget(18)), story: "stopOfEverything" }));
   expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
   expect(results.flatMap(({ counts }) => Object.keys(counts))).toEqual(
     expect.arrayContaining(["slots taken over after stopped", "slots that waited after servedWithManager"]),
