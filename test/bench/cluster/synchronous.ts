@@ -158,6 +158,7 @@ class SwitchedTable {
         await this.switchTo(mode);
         for (const [i, load] of loads.entries()) {
           const rate = await this.sample(load);
+          process.stderr.write(`${load.name}, ${mode}: ${Math.round(rate)} a second\n`);
           if (round > 0) rates[i]?.[mode].push(rate);
         }
       }
