@@ -18,7 +18,7 @@ export function startSet(slot: SlotAssignment, observed: Observations): SlotAssi
   return markReplicas(leap(ledBy(slot, leader, observed)), ({ id }) => (id === leader ? "member" : undefined));
 }
 
-/** Like `ledBy`, for a leader that may lack acknowledged writes. It becomes the only member, if the set has any. */
+/** Like `ledBy`, for a leader that may lack acknowledged writes. It becomes the only member, unless the set is empty. */
 export function ledAfterLoss(
   slot: SlotAssignment,
   leader: ReplicaId | undefined,
