@@ -56,6 +56,14 @@ export class OwedAcknowledgements {
     this.#silent = silent;
   }
 
+  /** Counts the node's silence from now on. */
+  forget(node: NodeId): void {
+    for (const debts of this.#debts.values()) {
+      const debt = debts.get(node);
+      if (debt !== undefined) debt.silentRounds = 0;
+    }
+  }
+
   /** Returns why the group should stop waiting for its followers on `node`, or undefined if it should wait on. */
   findFault(group: SyncGroup, node: NodeId, detectionMs: number): DropReason | undefined {
     if (this.#hung.has(node)) return "stalled";

@@ -27,6 +27,11 @@ import type { SyncSlot } from "./sync-slot.ts";
 
 /** A follower is dropped when its link has stayed closed for this long. A link that was only reset is back by then. */
 const UNLINKED_MS = 300;
+/**
+ * How long a node may take for its first link, from when this node learns of it. A new node registers before it opens its data,
+ * so it can be a member of a new table's sets by then. This and the detection time must end before waiting replies fail.
+ */
+const FIRST_LINK_MS = 5000;
 
 export interface SetChangesDeps {
   readonly clock: Clock;
@@ -69,6 +74,8 @@ export class SetChanges {
   #marks: readonly NodeMarks[] = [];
   #joinPoints = new Map<ReplicaId, JoinPoint>();
   readonly #unlinkedSinceMs = new Map<NodeId, number>();
+  /** Until when each node's first link is awaited. −Infinity once it has had one. */
+  readonly #firstLinkDueMs = new Map<NodeId, number>();
   /** The last reason that was logged for each node. */
   readonly #logged = new Map<NodeId, DropReason>();
   #isAsking = false;
@@ -82,7 +89,12 @@ export class SetChanges {
 
   /** The listeners for incoming links. They must be called after those of `deps.leader`. */
   readonly accepted = {
-    onOpen: ({ peer }: Channel): void => void this.#unlinkedSinceMs.delete(peer as NodeId),
+    onOpen: ({ peer }: Channel): void => {
+      const node = peer as NodeId;
+      this.#unlinkedSinceMs.delete(node);
+      if (this.#firstLinkDueMs.get(node) !== Number.NEGATIVE_INFINITY) this.owed.forget(node);
+      this.#firstLinkDueMs.set(node, Number.NEGATIVE_INFINITY);
+    },
     onClose: ({ peer }: Channel): void => {
       const { clock, leader } = this.#deps;
       if (leader.isLinked(peer as NodeId) || this.#isStopping) return;
@@ -98,7 +110,7 @@ export class SetChanges {
 
   /** Call this after the slots have got a new topology. */
   noteTopology(): void {
-    const { leaders, source } = this.#deps;
+    const { leaders } = this.#deps;
     this.#marks = [...leaders.groups].flatMap((group) => {
       group.hasFailedFollower = false;
       const marked = [...group.slots.values()].flatMap((slot) => slot.marked.map((replica) => ({ slot, replica })));
@@ -114,8 +126,7 @@ export class SetChanges {
     this.#joinPoints = new Map([...this.#joinPoints].filter(([replica]) => awaited.has(replica)));
     for (const node of this.#logged.keys())
       if (!this.#marks.some((one) => one.node === node)) this.#logged.delete(node);
-    for (const node of this.#unlinkedSinceMs.keys())
-      if (!source.current()?.nodes.has(node)) this.#unlinkedSinceMs.delete(node);
+    this.#noteNodes();
     this.check();
     for (const group of leaders.groups) group.advance();
   }
@@ -145,11 +156,21 @@ export class SetChanges {
     if (drops.length + joins.length > 0 && !this.#isStopping) this.#ask(drops, joins);
   }
 
+  #noteNodes(): void {
+    const { clock, leader, source } = this.#deps;
+    const nodes = source.current()?.nodes;
+    const dueMs = clock.monotonicMs() + FIRST_LINK_MS;
+    for (const node of nodes?.keys() ?? []) this.#firstLinkDueMs.getOrInsert(node, dueMs);
+    for (const times of [this.#unlinkedSinceMs, this.#firstLinkDueMs])
+      for (const node of times.keys()) if (!nodes?.has(node) && !leader.isLinked(node)) times.delete(node);
+  }
+
   #findFailure({ group, node, all }: NodeMarks): readonly [DropReason, readonly Marked[]] | undefined {
     const { clock, grants, leader, source } = this.#deps;
     const nowMs = clock.monotonicMs();
-    if (!leader.isLinked(node) && nowMs - this.#unlinkedSinceMs.getOrInsert(node, nowMs) >= UNLINKED_MS)
-      return ["unlinked", all];
+    const unlinkedMs = leader.isLinked(node) ? 0 : nowMs - this.#unlinkedSinceMs.getOrInsert(node, nowMs);
+    if (nowMs < (this.#firstLinkDueMs.get(node) ?? nowMs) && !this.#isFenced(node)) return undefined;
+    if (unlinkedMs >= UNLINKED_MS) return ["unlinked", all];
     const detectionMs = source.current()?.leases?.detectionMs ?? DEFAULT_DETECTION_MS;
     const fault = this.owed.findFault(group, node, detectionMs);
     if (fault === "stalled" || fault === "unwritable") return [fault, all];

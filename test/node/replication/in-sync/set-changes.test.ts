@@ -2,12 +2,16 @@
 
 import { describe, expect, it } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
+import { replicaId } from "../../../../node/meta/ids.ts";
 import { DEFAULT_DETECTION_MS } from "../../../../node/meta/lease-rules.ts";
+import type { Channel } from "../../../../node/replication/channel.ts";
 import { command } from "../../../support/clients/resp-client.ts";
 import { SyncNodes } from "../../../support/nodes/sync-nodes.ts";
-import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
+import { nodeIdOf, topologyNode } from "../../../support/topology-arbitrary.ts";
 
 const SLOTS = [0, 1, 2, 3];
+/** How long a leader waits for a node's first link. */
+const START_MS = 5000;
 /** Long enough for a stalled follower to be dropped. */
 const DETECTED_MS = DEFAULT_DETECTION_MS + 600;
 
@@ -141,6 +145,42 @@ describe("a leader asks for no drop, and fails no reply,", () => {
     await stopFollower(cluster);
     await cluster.pass(DETECTED_MS);
     expect(cluster.drops).toEqual([]);
+  });
+});
+
+describe("a follower on a node that has only just registered", () => {
+  /** Gives each slot a member on a new node, which does not dial the leader. */
+  function addStartingNode(cluster: SyncNodes): void {
+    const { topology } = cluster.nodes;
+    const node = topologyNode(4, { peerPort: cluster.nodes.node(2).peering.port });
+    topology.replace({ nodes: new Map([...topology.value.nodes, [node.id, node]]) });
+    cluster.change(({ term, replicas }, slot) => ({
+      term: term + 1,
+      replicas: [...replicas, { id: replicaId(100 + slot), node: node.id, isSetMember: true }],
+    }));
+  }
+
+  it("is dropped only if it has not connected after the time that a start may take", async () => {
+    const cluster = await SyncNodes.open();
+    addStartingNode(cluster);
+    await cluster.pass(START_MS - 400);
+    expect(cluster.drops).toEqual([]);
+    await cluster.pass(800);
+    expect(cluster.dropReasons).toEqual(["unlinked"]);
+  });
+
+  it("gets the whole detection time to open its streams", async () => {
+    const cluster = await SyncNodes.open();
+    addStartingNode(cluster);
+    await cluster.pass(DETECTED_MS);
+    const { leader, setChanges } = cluster.leader.peering.replication;
+    const send = () => {};
+    const channel: Channel = { peer: nodeIdOf(4), isOpen: true, hasBulkRoom: true, send, sendUrgent: send };
+    for (const listener of [leader, setChanges.accepted]) listener.onOpen(channel);
+    await cluster.pass(DEFAULT_DETECTION_MS - 400);
+    expect(cluster.drops).toEqual([]);
+    await cluster.pass(1000);
+    expect(cluster.dropReasons).toEqual(["stalled"]);
   });
 });
 
