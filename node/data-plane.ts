@@ -178,10 +178,11 @@ export class DataPlane implements Service {
       fatal,
       ...(deps.onDamage && { onUnwritable: () => this.#room.refuseAll(UNWRITABLE) }),
       ceilingOf: (space) => this.executors.find(space.table as TableId, space.slot)?.followersAcknowledged ?? Infinity,
-      commitIndexOf: (space) => this.executors.find(space.table as TableId, space.slot)?.finalIndex ?? Infinity,
+      commitIndexOf: (space) => this.executors.find(space.table as TableId, space.slot)?.flushableIndex ?? Infinity,
       makeDiskRoom: () => this.#room.makeRoom(),
       isDiskLow: () => !this.#room.hasRoom,
       isServed: (space) => this.executors.isServed(space.table as TableId, space.slot),
+      isHeldUp: (space) => this.executors.find(space.table as TableId, space.slot)?.isHeldUp === true,
       needsOldValues: (space) => this.executors.needsOldValues(space.table as TableId, space.slot),
     });
   }

@@ -69,7 +69,9 @@ export function passGates(call: SlotCall, pace: GatePace, deps: GateDeps): Stop 
     // A script with exclusive use of the table ignores the reservation, because the pop is waiting for that script.
     (deps.reserved.isAny && deps.reserved.holds(call) && holds.find(table.id) === undefined && "reserved") ||
     // A synchronous leader lacks the followers for a write, or is waiting for them.
-    (isWrite && deps.executors.leaderships?.hasSyncSlots && findWriteStop(call, deps.executors)) ||
+    (isWrite &&
+      (table.isSynchronous || deps.executors.leaderships?.hasSyncSlots) &&
+      findWriteStop(call, deps.executors)) ||
     // Other calls have used up this turn.
     (pace.takesTurns && deps.turn.isFull && "turnFull") ||
     // Flushes to the database are lagging, so writes are throttled.
@@ -104,7 +106,10 @@ export function findLock(
 /** A task is let through, because its parts pass the gates by themselves. */
 function findWriteStop(call: SlotCall, executors: Executors): WriteStop | undefined {
   if (call.kind === "task") return undefined;
-  return executors.find(call.table.id, call.slot)?.leadership?.findWriteStop?.(call.slot, mayLeaveSlot(call));
+  const leadership = executors.find(call.table.id, call.slot)?.leadership;
+  // After a restore or a standby's promotion, calls see the open table before replication has applied that topology.
+  if (leadership === undefined) return call.table.isSynchronous ? "fewFollowers" : undefined;
+  return leadership.findWriteStop?.(call.slot, mayLeaveSlot(call));
 }
 
 function stopOf(verdict: string | undefined): Stop | false {

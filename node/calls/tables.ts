@@ -76,6 +76,8 @@ export class TableView {
   minInSync = 0;
   /** Whether the table is consistent: its replicas elect their leaders, and replies wait for the commit. */
   isConsistent = false;
+  /** Whether the table promises that each acknowledged write is confirmed by its slot's in-sync set. */
+  isSynchronous = false;
   /** Whether the table is being restored. Only the restore's connections may then use its data. */
   isRestoring = false;
   /** Whether the table refuses the writes of clients. */
@@ -161,6 +163,7 @@ export class Tables {
       view.wantsTogether = table.leaders === "Together";
       view.isTogether = isTogether(topology, table.id);
       view.isConsistent = isConsistent(topology, table.id);
+      view.isSynchronous = table.synchrony === "on";
       view.minInSync = view.isConsistent ? 0 : (table.minInSyncReplicas ?? 0);
       this.#byId.set(table.id, view);
       this.#byName.set(table.name, view);

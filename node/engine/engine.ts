@@ -103,6 +103,8 @@ export interface EngineDeps {
   readonly isDiskLow?: () => boolean;
   /** Whether clients use the slot on this node. Warming spares the cached entries of such slots. */
   readonly isServed?: (space: SlotSpace) => boolean;
+  /** See ExpirerDeps. */
+  readonly isHeldUp?: (space: SlotSpace) => boolean;
   /** Whether writes to an approximate slot must read the records that they replace, for keyspace events. */
   readonly needsOldValues?: (space: SlotSpace) => boolean;
 }
@@ -235,7 +237,7 @@ export class Engine {
       begin: this.#beginFor("garbage"),
       isBehind: () => this.flusher.writeDelayMs() > 0,
     });
-    this.expirer = new Expirer({ ...background, begin: this.#beginFor("expiry") });
+    this.expirer = new Expirer({ ...background, begin: this.#beginFor("expiry"), isHeldUp: deps.isHeldUp });
     this.indexes = new IndexSwitch({ store, dirty, pieces: reads.pieces });
     const indexWork = this.#indexWorkDeps(background, deps);
     this.sweeper = new Sweeper({ ...indexWork, expirer: this.expirer, relief: () => this.flusher.relief() });

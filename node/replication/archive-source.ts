@@ -3,7 +3,7 @@
  *
  * Invariants
  * 1. An archiver is not a replica. No reply, commit, flush or election waits for it.
- * 2. From a consistent table, an archiver gets only committed entries.
+ * 2. From a consistent table, an archiver gets only committed entries. From a synchronous leader, it gets only confirmed ones.
  * 3. Only a serving leader reports a slot's current time.
  *    A deposed leader cannot know whether its log is complete up to that time.
  * 4. A base copy leaves out the ordered index, because the target of a restore rebuilds the index from the records.
@@ -164,7 +164,7 @@ function readSlot(
   };
   try {
     if (known.length === 0) {
-      const end = log.positionAt(endIndex);
+      const end = log.isFinalIndexKnown ? log.positionAt(endIndex) : undefined;
       return end === undefined ? REFUSED : answer(end, []);
     }
     for (const from of known) {

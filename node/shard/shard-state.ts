@@ -64,6 +64,8 @@ export abstract class ShardState implements RunSlot {
   commitIndex = Number.POSITIVE_INFINITY;
   /** In a synchronous table, the leader's entries after this index may still be discarded. Infinity on other replicas. */
   confirmedIndex = Number.POSITIVE_INFINITY;
+  /** The end of the log that a synchronous leader has inherited, until that is confirmed. 0 at other times. */
+  inheritedIndex = 0;
   leadership: Leadership | undefined = undefined;
   /** The quota of the slot's table, if it has one. */
   quota: SlotQuota | undefined = undefined;
@@ -119,13 +121,24 @@ export abstract class ShardState implements RunSlot {
     return this.commitIndex !== Number.POSITIVE_INFINITY;
   }
 
-  /** No flush, archive or named backup goes beyond this index, because a new leader may discard the later entries. */
+  /** No archive or named backup goes beyond this index, because a new leader may discard the later entries. */
   get finalIndex(): number {
     return Math.min(this.commitIndex, this.confirmedIndex);
   }
 
+  /** No flush goes beyond this index. It includes an inherited log, whose replay could otherwise fill the memory. */
+  get flushableIndex(): number {
+    return Math.min(this.commitIndex, Math.max(this.confirmedIndex, this.inheritedIndex));
+  }
+
   get isStalled(): boolean {
     return this.leadership?.findWriteStop?.(this.slot, false) === "stalled";
+  }
+
+  /** Whether this synchronous leader holds back writes until its earlier entries are confirmed. */
+  get isHeldUp(): boolean {
+    const stop = this.leadership?.findWriteStop?.(this.slot, false);
+    return stop === "stalled" || stop === "unconfirmed";
   }
 
   get isLeading(): boolean {

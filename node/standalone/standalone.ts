@@ -139,7 +139,9 @@ export class SetAsideTopology implements TopologySource {
   constructor(topology: Topology, self: TopologyNode) {
     const nodes = new Map([[self.id, self]]);
     const featureLevel = Math.max(topology.featureLevel, MIN_FEATURE_LEVEL);
-    this.#topology = { ...topology, featureLevel, nodes, assignments: new Map(), managers: [] };
+    // The slots have no in-sync sets here, so `fsync` alone decides when a write is acknowledged.
+    const tables = new Map([...topology.tables].map(([id, { synchrony: _, ...table }]) => [id, table]));
+    this.#topology = { ...topology, featureLevel, nodes, tables, assignments: new Map(), managers: [] };
   }
 
   current(): Topology {

@@ -46,7 +46,7 @@ export class SyncedReplies implements Service {
   #use(policy: FsyncPolicy): void {
     const { plane, topology, self } = this.#deps;
     // The tables of a quarantined directory still have the settings of their cluster, which assume followers.
-    const alone = { isConfirming: policy === "always", isTogether: true, minInSyncReplicas: 0, synchrony: undefined };
+    const alone = { isConfirming: policy === "always", isTogether: true, minInSyncReplicas: 0 };
     for (const wanted of wantedReplicas(topology, self)) {
       const log = present(plane.replicas.find(wanted.table, wanted.slot), "a replica of a node without managers");
       this.#leaders.lead({ ...wanted, ...alone, term: log.term }, log);

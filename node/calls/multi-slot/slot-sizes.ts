@@ -32,10 +32,13 @@ export class SlotSizes {
     this.#argv = argv;
   }
 
-  /** Whether reading the slots one by one would cost round trips: to their leaders, or for the commits of a consistent table. */
+  /** Whether reading the slots one by one would cost round trips: to their leaders, or for the commits of the table's writes. */
   costsRoundTrips(slots: readonly number[]): boolean {
     const { id, isConsistent } = this.#table;
-    return isConsistent || slots.some((slot) => this.#world.routes.table?.peerOf(id, slot) !== undefined);
+    const { local, routes } = this.#world;
+    return (
+      isConsistent || local.isSynchronous(id) || slots.some((slot) => routes.table?.peerOf(id, slot) !== undefined)
+    );
   }
 
   /** Returns the slots' record counts, in one round trip. A slot that cannot be reached or gives an error counts as infinite. */

@@ -103,6 +103,11 @@ interface Remainder {
 
 export interface ExpirerDeps extends BackgroundDeps {
   readonly begin: (space: SlotSpace, nowMs: number, seed: number) => OverlayTransaction;
+  /**
+   * Whether the slot's leader cannot get its entries confirmed. Removals could then be neither flushed nor shown,
+   * and many of them would make every read of the slot wait.
+   */
+  readonly isHeldUp?: ((space: SlotSpace) => boolean) | undefined;
 }
 
 export class Expirer extends BackgroundRounds<ExpirerDeps> {
@@ -144,7 +149,15 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
 
   constructor(deps: ExpirerDeps) {
     super(deps, "expiry", POLL_MS);
-    this.#turns = new SlotTurns(deps, (space) => hasDue(space, this.#searchedUpToMs.get(space)));
+    this.#turns = new SlotTurns(
+      deps,
+      (space) => hasDue(space, this.#searchedUpToMs.get(space)) && this.mayRemove(space),
+    );
+  }
+
+  /** Whether a search for the slot's expired records may begin now. */
+  mayRemove(space: SlotSpace): boolean {
+    return this.isEnabled && this.deps.isHeldUp?.(space) !== true;
   }
 
   /** Removes the records that a sweep has found. Returns false if that was interrupted, and must be repeated. */

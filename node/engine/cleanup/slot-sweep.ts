@@ -251,7 +251,7 @@ export class SlotSweep {
   /** Counts and surveys the records, and returns those that are due. */
   #inspect(entries: readonly StoreEntry[]): readonly StoreEntry[] {
     const { nowMs } = this.space;
-    const { isEnabled } = this.#deps.expirer;
+    const isEnabled = this.#deps.expirer.mayRemove(this.space);
     for (const entry of this.#survey === undefined ? [] : entries) {
       const { key, value } = entry;
       this.#recount?.add(entry);

@@ -108,7 +108,7 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
   #needsSweep(space: SlotSpace): boolean {
     const { approximation, nextExpiryMs, nowMs } = space;
     const lagMs = this.lagMsOf(space);
-    const { isEnabled } = this.deps.expirer;
+    const isEnabled = this.deps.expirer.mayRemove(space);
     if (approximation === undefined) return isEnabled && lagMs > BEHIND_MS && !space.isComplete;
     const mayCount = mayRecount(space) && !this.deps.isDiskLow();
     return !space.isInDoubt && (mayCount || approximation.needsFilter || (isEnabled && nextExpiryMs <= nowMs));

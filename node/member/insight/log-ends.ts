@@ -16,7 +16,7 @@ export function listLogEnds(replicas: Iterable<ReplicaLog>, tables: readonly Tab
   const wanted = new Set(tables);
   const slots: AnswerOf<"positions">["slots"] = [];
   for (const log of replicas) {
-    if (!wanted.has(log.table) || !log.isServing) continue;
+    if (!wanted.has(log.table) || !log.isServing || !log.isFinalIndexKnown) continue;
     const index = Math.min(log.finalIndex, log.last.index);
     const term = log.termAt(index);
     if (term !== undefined) slots.push([log.table, log.slot, term, index, Math.floor(log.nowMs)]);

@@ -141,7 +141,7 @@ export class SyncLeaders {
     const led = { slot: new SyncSlot(log, wanted, { leaderships: host.leaderships, leader }), group, formerGroups: [] };
     this.#led.set(slotKey(log.table, log.slot), led);
     this.#held.delete(log);
-    log.holdAfter(log.appendedIndex);
+    log.holdAfter(0, log.appendedIndex);
     host.leaderships.countSyncSlot(log.table, 1);
     this.#rounds ??= every(clock, RENEW_MS, () => this.#round());
     this.#forgetLease ??= host.lease.onRegained(() => this.#advanceAll());

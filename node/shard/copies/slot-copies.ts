@@ -51,7 +51,7 @@ export class EngineSlotCopies implements SlotCopies {
     const { engine, room } = this.#deps;
     const space = spaceOf(engine, shard);
     // A flush waits for the commit, which may in turn be waiting for this very snapshot's receiver.
-    const mayWait = shard.isConsistent || shard.finalIndex < shard.state.index;
+    const mayWait = shard.isConsistent || shard.flushableIndex < shard.state.index;
     if (!mayWait || engine.durableIndex(space) <= receiverIndex) await engine.flusher.flush(space);
     const rangeOf = skipsIndex ? generationDataRange : generationRange;
     return await this.#freeze(shard, (snapshot, record) => {

@@ -157,6 +157,8 @@ export interface ConsistentLog {
 export interface CommittingLog {
   /** A new leader may discard the entries after this index. Infinity in an asynchronous table. */
   readonly finalIndex: number;
+  /** False until a synchronous leader has confirmed the log that it inherited. `finalIndex` may then lack acknowledged writes. */
+  readonly isFinalIndexKnown: boolean;
   /** Whether the slot's in-sync set has members. A failover then discards only entries that were never acknowledged. */
   hasSetMembers: boolean;
   /**
@@ -168,8 +170,11 @@ export interface CommittingLog {
   leaveLeadership(unconfirmed: UnconfirmedWrites): void;
   /** Appends the no-op that opens the leader's term. The whole log must be applied. */
   openTerm(link: GroupLink | undefined): void;
-  /** Sets `finalIndex` in a synchronous table. */
-  holdAfter(index: number): void;
+  /**
+   * Sets `finalIndex` in a synchronous table.
+   * @param inheritedIndex the end of a new leader's log, if that is not confirmed yet.
+   */
+  holdAfter(index: number, inheritedIndex?: number): void;
 }
 
 export interface ReplicaLog extends ConsistentLog, CommittingLog {

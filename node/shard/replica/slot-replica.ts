@@ -180,6 +180,10 @@ export class SlotReplica implements ReplicaLog {
     return this.shard.finalIndex;
   }
 
+  get isFinalIndexKnown(): boolean {
+    return this.shard.inheritedIndex === 0;
+  }
+
   get isFenced(): boolean {
     return this.#isFenced;
   }
@@ -220,8 +224,9 @@ export class SlotReplica implements ReplicaLog {
     if (this.shard.data.space.unconfirmed === unconfirmed) this.leadUnder(undefined);
   }
 
-  holdAfter(index: number): void {
+  holdAfter(index: number, inheritedIndex = 0): void {
     this.shard.confirmedIndex = index;
+    this.shard.inheritedIndex = inheritedIndex;
   }
 
   openTerm(link: GroupLink | undefined): void {

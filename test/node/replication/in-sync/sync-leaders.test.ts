@@ -11,6 +11,10 @@ import {
 import { listLogEnds } from "../../../../node/member/insight/log-ends.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { failoverWaitMsOf } from "../../../../node/meta/lease-rules.ts";
+import { ArchiveSource } from "../../../../node/replication/archive-source.ts";
+import type { Channel } from "../../../../node/replication/channel.ts";
+import type { ArchiveEntries } from "../../../../node/wire/replication/archive.ts";
+import type { LogPosition } from "../../../../node/wire/replication/binlog-sync.ts";
 import { TERM_LEAP } from "../../../../operator/manager/consensus/core/majorities.ts";
 import { command } from "../../../support/clients/resp-client.ts";
 import { markedReplicas, SyncNodes } from "../../../support/nodes/sync-nodes.ts";
@@ -49,6 +53,17 @@ async function listAnswered(cluster: SyncNodes, reads: readonly string[]): Promi
   cluster.releaseAcks();
   await cluster.finish(Promise.all(replies));
   return early;
+}
+
+/** Returns how the node answers an archiver that has slot 0 up to `known`. */
+function fetchForArchive({ nodes }: SyncNodes, node: number, known: readonly LogPosition[]) {
+  const sent: unknown[] = [];
+  const send = (_name: string, _id: number, message: unknown) => void sent.push(message);
+  const channel: Channel = { peer: undefined, isOpen: true, hasBulkRoom: true, send, sendUrgent: send };
+  const { id: table, hashSeed } = present(nodes.topology.value.tables.get(tableId(1)), "the table");
+  const ask = { table, hashSeed: Buffer.from(hashSeed, "hex"), acceptsFollower: false, slots: [{ slot: 0, known }] };
+  new ArchiveSource(nodes.node(node).plane.replicas, () => nodes.topology.value).handlers.archiveFetch(channel, 1, ask);
+  return (sent[0] as ArchiveEntries).slots[0];
 }
 
 describe.each([0, 2])("a client of node %i", (node) => {
@@ -277,6 +292,60 @@ it("a new leader shows nothing before the first entry of its term is confirmed i
   expect(await listAnswered(cluster, ["GET b", "GET a"])).toEqual([]);
 });
 
+it("a new leader may flush the log that it inherited, but gives it to no backup before it is confirmed", async () => {
+  const cluster = await SyncNodes.open({ table: { isArchived: true } });
+  const archived = cluster.log(0).last;
+  cluster.holdAcks();
+  await cluster.write(cluster.client(), "INCR b\r\n");
+  const { plane } = cluster.nodes.node(1);
+  const listEnds = () => listLogEnds([cluster.log(0, 1)], [tableId(1)]).slots.map((slot) => slot[3]);
+  await waitFor(() => cluster.log(0, 1).last.index === archived.index + 1);
+  // Node 0 stays a member, but never follows the new leader.
+  const { roles } = cluster.leader.peering.replication;
+  await roles.stop();
+  cluster.leader.peering.replication.leader.unlead(tableId(1), 0);
+  cluster.log(0).becomeFollower(1);
+  cluster.change((_, slot) => (slot === 0 ? { term: 2, leader: 1 } : {}), { leaders: undefined });
+  await cluster.passUntil(() => cluster.log(0, 1).isServing);
+  expect(fetchForArchive(cluster, 1, [archived])).toMatchObject({ state: "more", entries: [] });
+  expect(fetchForArchive(cluster, 1, [])?.state).toBe("refused");
+  expect(listEnds()).toEqual([]);
+  expect(plane.executors.find(tableId(1), 0)?.flushableIndex).toBe(archived.index + 1);
+  cluster.change((slot, number) => (number === 0 ? { replicas: markedReplicas(slot, 0, ["out", "member"]) } : {}));
+  await cluster.passUntil(() => listEnds().length > 0);
+  expect(fetchForArchive(cluster, 1, [archived])).toMatchObject({ state: "all", entries: { length: 2 } });
+  expect(listEnds()).toEqual([archived.index + 2]);
+});
+
+it("while a failed follower cannot be dropped, the expiry of many keys does not stop the reads of others", async () => {
+  const cluster = await SyncNodes.open();
+  const client = cluster.client();
+  const expiring = Array.from({ length: 3000 }, (_, i) => ["SET", `{b}${i}`, "1", "PX", "3000"]);
+  await cluster.finish(client.pipeline(["SET", "b", "1"], ...expiring));
+  await cluster.finish(cluster.nodes.stopNode(cluster.nodes.node(1)));
+  await cluster.pass(STALL_MS);
+  expect(await client.call("GET b")).toBe("1");
+  cluster.mark(["member", "out"]);
+  await cluster.passUntil(() => cluster.leader.plane.engine.expirer.expiredCount === expiring.length);
+});
+
+it.each(["KEYS *", "SCAN 0"])(
+  "%s reads small slots together, because each round waits for a confirmation",
+  async (scan) => {
+    const cluster = await SyncNodes.open();
+    await cluster.client().call("MSET a 1 b 1 c 1 d 1");
+    const { local, turn } = cluster.leader.calls;
+    const { attempt } = local;
+    const turnOfSlot = new Map<number, number>();
+    local.attempt = (call, ...rest) => {
+      turnOfSlot.set(call.slot, turn.number);
+      return attempt.call(local, call, ...rest);
+    };
+    await cluster.client().call(scan);
+    expect(new Set([1, 2, 3].map((slot) => present(turnOfSlot.get(slot), "a visit"))).size).toBe(1);
+  },
+);
+
 it("after a failed log write, the leader confirms the earlier and the later writes", async () => {
   const cluster = await SyncNodes.open();
   const { files, plane } = cluster.leader;
@@ -381,6 +450,18 @@ it("writes wait for a slot's first members, unless the table was asynchronous be
   expect(await cluster.client().call("GET b")).toBe("1");
   cluster.mark(["member", "out"]);
   await client.expect(":2\r\n");
+});
+
+it("a table that opens as synchronous takes no write before its leaders have applied that topology", async () => {
+  const cluster = await SyncNodes.open({ marks: ["out", "out"], table: { synchrony: undefined, isRestoring: true } });
+  const { roles } = cluster.leader.peering.replication;
+  await roles.stop();
+  cluster.mark(["member", "member"], { synchrony: "on", isRestoring: undefined });
+  const client = cluster.client().send("INCR b\r\n");
+  await cluster.pass(200);
+  expect(client.received).toBe("");
+  roles.start();
+  await cluster.finish(client.expect(":1\r\n"));
 });
 
 describe("with minInSyncReplicas", () => {
