@@ -15,6 +15,6 @@ test(`synchronous tables lose no acknowledged write, and recover in time (seeds 
   const results = await Array.fromAsync(runJob({ first, count, story: SYNCHRONOUS }));
   expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
   expect(results.flatMap(({ counts }) => Object.keys(counts))).toEqual(
-    expect.arrayContaining(["failovers", "hand-overs", "drops", "writes beside an awaited follower"]),
+    expect.arrayContaining(["failovers", "hand-overs", "drops", "writes beside an awaited follower", "damaged logs refused", "damaged logs truncated"]),
   );
 });

@@ -60,6 +60,7 @@ export const CONVERGE_MS = 60_000;
 const COMMAND_EVERY_MS = 50;
 export const MAX_OPEN_COMMANDS = 12;
 
+export const ONE_NODE = { nodes: 1, replicas: 1, minInSyncReplicas: 0 } as const;
 export const ASYNCHRONOUS = { replication: "Asynchronous", minInSyncReplicas: 0 } as const;
 /** At this level, a table is asynchronous, and `minInSyncReplicas` counts any followers. */
 export const WITHOUT_SETS = { replication: undefined, featureLevel: MIN_FEATURE_LEVEL } as const;
@@ -102,7 +103,7 @@ export class Cluster {
       if (stall === undefined) return "silent";
       return judgeStall({ ...stall, busyMs: stall.durationMs });
     });
-    this.sets = new SetInvariants(world, this.managers, (id) => this.machineOf(id) !== undefined);
+    this.sets = new SetInvariants(world, this.managers, (id) => this.machineOf(id)?.isDamaged === false);
     this.invariants = new Invariants(world, this.walks, this.sets);
   }
 

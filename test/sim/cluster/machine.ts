@@ -15,6 +15,7 @@ import { NodeReporter } from "../../../node/member/node-report.ts";
 import { Peering } from "../../../node/member/peering.ts";
 import type { ClusterId, NodeId } from "../../../node/meta/ids.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
+import { isDataFault } from "../../../node/program/replace-data.ts";
 import { ElectedTopology } from "../../../node/replication/consensus/elected-topology.ts";
 import type { ReadCounters } from "../../../node/storage/speed/device-counters.ts";
 import { DiskMeter } from "../../../node/storage/speed/disk-meter.ts";
@@ -69,6 +70,10 @@ export class Machine {
    * Whether to create the file `restored` in the data directory before the next start, as an administrator does after a restore.
    */
   isRestored = false;
+  /** Whether a story has damaged the machine's files. Only then may its node refuse to start. */
+  isDamaged = false;
+  /** Whether a process has ended at its start because of that damage. */
+  hasRefusedData = false;
 
   constructor(around: Surroundings, host: string) {
     this.around = around;
@@ -145,7 +150,7 @@ export class NodeProcess {
       peers: () => this.agent.lastReply?.peerDisks,
     });
     this.#leadership = new LeadershipCalls(this.agent, this.process, world.loggerOf(machine.host));
-    this.process.soon(() => void this.#start());
+    this.process.soon(() => void this.#start().catch(this.#refuseData));
   }
 
   async stop(): Promise<void> {
@@ -160,6 +165,14 @@ export class NodeProcess {
 
   readonly #fatal = (error: unknown): void =>
     this.machine.around.world.fail(`fatal: ${this.machine.host} ${messageOf(error)}`);
+
+  readonly #refuseData = (error: unknown): void => {
+    const { machine } = this;
+    if (!machine.isDamaged || !isDataFault(error)) throw error;
+    machine.around.world.note(`${machine.host} refuses its data`, { error });
+    machine.hasRefusedData = true;
+    machine.crash("kill");
+  };
 
   #createAgent(): ManagerAgent {
     const { machine, process: clock } = this;

@@ -11,7 +11,7 @@ import { nodeOf, replicaOn } from "../../../operator/manager/core/together.ts";
 import { LOSS_WINDOW_MS } from "../../../operator/manager/failover/core/loss-window.ts";
 import { stageOf } from "../../../operator/manager/moves/core/move-marks.ts";
 import { hasSucceeded } from "./clients.ts";
-import { ASYNCHRONOUS, type Cluster, DETECTION_MS, isSynchronous, type Shape, WITHOUT_SETS } from "./cluster.ts";
+import { ASYNCHRONOUS, type Cluster, DETECTION_MS, isSynchronous, ONE_NODE, type Shape, WITHOUT_SETS } from "./cluster.ts";
 import { FAULTS } from "./faults.ts";
 import type { Machine } from "./machine.ts";
 import { crowdedLink, longLink, shapeOfNarrowLinks } from "./narrow-links.ts";
@@ -469,6 +469,7 @@ const NEEDED_SHAPES = new Map<unknown, (nodes: number, seed: number) => Partial<
   [longLink, shapeOfNarrowLinks],
   [stopOfEverything, shapeOfStop],
   [slowMachines, shapeOfSlowMachines],
+  [managersDown, (_, seed) => (seed % 4 === 3 ? ONE_NODE : {})],
   // Use one shared clock. Simulated clocks drift by up to 1 %, and after hours that skew would trigger hand-overs.
   [managersDownForHours, () => ({ clocks: 1 })],
   [wrongClock, (nodes) => ({ nodes: Math.max(3, nodes) })],

@@ -163,7 +163,7 @@ export async function plannedWork(cluster: Cluster, course: number): Promise<voi
     }
   } else {
     if (course % 3 === 1 || machines.length === shape.replicas) cluster.grow(machines.length + 1);
-    if (course % 3 === 2) cluster.drain(replicasOfFirst(cluster)[world.pick([0, 1] as const)].id, true);
+    if (course % 3 === 2) cluster.drain(world.pick(replicasOfFirst(cluster)).id, true);
     await world.pass(1000);
     await cluster.converge();
   }

@@ -1,7 +1,7 @@
 /**
  * The invariants of synchronous tables. They are checked after every event, against the state that the managers have committed.
- * 1. Every set member has every acknowledged write, unless it is suspect or is receiving a snapshot.
- * 2. Some set member has synced every acknowledged write, unless a member's disk was lost since.
+ * 1. Every set member has every acknowledged write, unless it is suspect or damaged, or is receiving a snapshot.
+ * 2. Some set member has synced every acknowledged write, unless a member's disk was lost or damaged since.
  * A write counts as acknowledged once a client has got its reply or has read it, or a leader with a lease has confirmed it.
  */
 
@@ -39,17 +39,17 @@ export class SetInvariants {
   isSuspended = false;
   readonly #world: SimulatedWorld;
   readonly #managers: Managers;
-  readonly #hasDisk: (node: NodeId) => boolean;
+  readonly #hasIntactDisk: (node: NodeId) => boolean;
   #committed: Pick<Topology, "epoch" | "assignments"> = { epoch: 0, assignments: new Map() };
   readonly #acknowledged = new Map<number, Acknowledged>();
   /** By `slotKey`, the last term in which the slot had no members or lost data with consent. Older entries are not protected. */
   readonly #firstTerms = new Map<number, number>();
   readonly #seen = new Map<ReplicaId, Seen>();
 
-  constructor(world: SimulatedWorld, managers: Managers, hasDisk: (node: NodeId) => boolean) {
+  constructor(world: SimulatedWorld, managers: Managers, hasIntactDisk: (node: NodeId) => boolean) {
     this.#world = world;
     this.#managers = managers;
-    this.#hasDisk = hasDisk;
+    this.#hasIntactDisk = hasIntactDisk;
   }
 
   /** Call this after each event that may have changed the node's replicas. */
@@ -113,7 +113,7 @@ export class SetInvariants {
   #noteLostMembers(table: TableId, slot: number): void {
     const entry = this.#acknowledged.get(slotKey(table, slot));
     const replicas = this.#committed.assignments.get(table)?.[slot]?.replicas;
-    if (entry && replicas?.some(({ node, isSetMember }) => isSetMember && !this.#hasDisk(node)))
+    if (entry && replicas?.some(({ node, isSetMember }) => isSetMember && !this.#hasIntactDisk(node)))
       entry.hasLostMember = true;
   }
 
@@ -125,7 +125,7 @@ export class SetInvariants {
     for (const { id, node, isSetMember } of assignment.replicas) {
       if (!isSetMember) continue;
       const seen = this.#seen.get(id);
-      if (!this.#hasDisk(node)) entry.hasLostMember = true;
+      if (!this.#hasIntactDisk(node)) entry.hasLostMember = true;
       else if (seen !== undefined && hasEntry(seen.log, entry)) {
         isKept = true;
         isSynced ||= seen.log.durableIndex >= entry.index;

@@ -2,8 +2,9 @@
 
 import { present } from "../../../../node/base/assert.ts";
 import { NUMBERS_BEGIN_MS } from "../../../../operator/manager/recovery/core/numbers.ts";
-import { ASYNCHRONOUS, type Cluster, type Shape, WITHOUT_SETS } from "../cluster.ts";
+import { ASYNCHRONOUS, type Cluster, ONE_NODE, type Shape, WITHOUT_SETS } from "../cluster.ts";
 import type { SimulatedWorld } from "../world.ts";
+import { damagedDisk, damagedLastCopy } from "./damage-stories.ts";
 import {
   becomingSynchronous,
   blackout,
@@ -17,6 +18,7 @@ import {
   plannedWork,
 } from "./fault-stories.ts";
 import {
+  deathAfterDeath,
   idleFailover,
   lateLeader,
   outThenDeath,
@@ -38,12 +40,13 @@ const withWitness = (nodes: number) => ({ nodes: Math.max(3, nodes), replicas: 2
 /** Each story, with the cluster settings that it requires. The seed chooses all other settings. */
 const STORIES = new Map<Story, (nodes: number, course: number) => Partial<Shape>>([
   [leaderFails, () => ({})],
-  [cutBehindFullLink, (nodes) => ({ ...withWitness(nodes), planeOptions: { segmentBytes: 1024 * 1024 } })],
+  [cutBehindFullLink, () => ({ replicas: 2, planeOptions: { segmentBytes: 1024 * 1024 } })],
   [leaderLosesLinks, () => ({})],
   [followerFails, () => ({})],
   [idleLeaderHangs, () => ({ leaders: "Spread" })],
-  [blackout, (nodes, course) => [{ nodes: 1, replicas: 1 }, { replicas: 1 }, { nodes }, { nodes }][course % 4] ?? {}],
-  [plannedWork, () => ({})],
+  [blackout, (nodes, course) => [ONE_NODE, { replicas: 1 }, { nodes }, { nodes }][course % 4] ?? {}],
+  // A single node cannot restart unnoticed, but its slots can move to a new one.
+  [plannedWork, (_, course) => (course % 3 !== 0 && course % 2 === 0 ? ONE_NODE : {})],
   [overloadedFollower, () => ({})],
   [followerFailsWithoutManagers, withWitness],
   [becomingSynchronous, (_, course) => (course % 2 === 0 ? ASYNCHRONOUS : WITHOUT_SETS)],
@@ -54,6 +57,9 @@ const STORIES = new Map<Story, (nodes: number, course: number) => Partial<Shape>
   [staleRequests, (nodes) => ({ ...withWitness(nodes), leaders: "Together" })],
   [transactionBehindCut, () => ({ leaders: "Together", slots: 4 })],
   [restoredMetadata, withWitness],
+  [deathAfterDeath, () => ({ replicas: 2 })],
+  [damagedDisk, () => ({})],
+  [damagedLastCopy, (_, course) => (course % 3 === 0 ? ONE_NODE : { replicas: 2 })],
 ]);
 
 export const SYNCHRONOUS_STORIES: readonly string[] = [...STORIES.keys()].map(({ name }) => `${SYNCHRONOUS}/${name}`);

@@ -49,6 +49,20 @@ export async function outThenDeath(cluster: Cluster, course: number): Promise<vo
   await (isRetired ? cluster.finish() : finishWithoutLoss(cluster));
 }
 
+/** The only follower dies and is dropped. It returns after the leader has died too. The slot must wait, also with two nodes. */
+export async function deathAfterDeath(cluster: Cluster): Promise<void> {
+  const { world } = cluster;
+  await world.pass(WARM_UP_MS);
+  const [leader, follower] = replicasOfFirst(cluster);
+  FAULTS.kill(cluster, follower, UNTIL_THE_END_MS);
+  await expectWrites(cluster, RESUMED_MS, [0]);
+  FAULTS.kill(cluster, leader, UNTIL_THE_END_MS);
+  follower.start();
+  await world.pass(WARM_UP_MS);
+  await expectWait(cluster, leader);
+  await finishWithoutLoss(cluster);
+}
+
 /** Everything loses power, and the leader returns late. Its followers have lost their unsynced logs, so the slot must wait. */
 export async function lateLeader(cluster: Cluster): Promise<void> {
   const [leader] = replicasOfFirst(cluster);

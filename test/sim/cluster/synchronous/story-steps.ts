@@ -91,13 +91,14 @@ export async function expectWait(cluster: Cluster, missing: Machine): Promise<vo
     world.fail(`silent: no finding says that slot 0 waits for ${missing.host}`);
 }
 
+export function isRetired({ managers }: Cluster, { id }: Machine): boolean {
+  return managers.session?.state?.nodes.get(id)?.node.state === "retired";
+}
+
 /** Replaces a machine by one with an empty disk, and waits until the manager has retired the old node. */
 export async function retire(cluster: Cluster, machine: Machine): Promise<void> {
-  const { world, managers } = cluster;
   FAULTS.lostDisk(cluster, machine, 20);
-  await world.reach(30_000, () =>
-    managers.session?.state?.nodes.get(machine.id)?.node.state === "retired" ? undefined : "the node is not retired",
-  );
+  await cluster.world.reach(30_000, () => (isRetired(cluster, machine) ? undefined : "the node is not retired"));
 }
 
 /** Runs the final checks, and fails if any write is lost, even with an excuse. */
