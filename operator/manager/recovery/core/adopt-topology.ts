@@ -16,8 +16,8 @@
  *    If the two sides name different leaders, the slot gets a new term.
  * 7. In a consistent table, a slot is taken from the node's topology, and keeps its term.
  *    Exception: the metadata wins if a majority of the voters has already stored a later topology from it.
- * 8. The marks of an in-sync set come from the node's topology, unless the slot's leader has gone on with the metadata's
- *    (adopt-sets.ts).
+ * 8. The marks of an in-sync set, and the leader that has waited for them, come from the node's topology.
+ *    Exception: that leader has gone on with the metadata (adopt-sets.ts).
  *
  * A topology is ignored if it was already merged, or is an earlier version of this metadata.
  */
@@ -57,7 +57,7 @@ import { leaderNodeOf } from "../../core/slot-changes.ts";
 import { introduceLeases } from "../../failover/core/leases.ts";
 import { matchFoundStandby, withFoundStandby } from "../../standby/core/standby-record.ts";
 import { joinUsers } from "../../tables/core/table-users.ts";
-import { chooseMarks, leapIfStale } from "./adopt-sets.ts";
+import { leapIfStale, mergeSets } from "./adopt-sets.ts";
 import { type KnownNumbers, riseAboveKnown } from "./numbers.ts";
 import { markStale } from "./stale-declarations.ts";
 
@@ -367,12 +367,13 @@ function mergeTable(
   const isMember = (node: NodeId) => state.nodes.has(node) && !isRetired(state, node);
   const wasReplaced = (slot: SlotAssignment) =>
     (state.settings.leases?.bars[leaderNodeOf(slot) ?? ""]?.epoch ?? 0) > found.epoch;
+  const evidence = { hasGoneOn: hasGoneOn(state, finding), isMember };
   const slots = theirs.map((slot, i) => {
     const own = ours?.[i];
     // Keep the metadata's assignment if the slot has failed over since the metadata was restored.
     if (own !== undefined && own.term > slot.term && wasReplaced(slot)) return leapIfStale(own, slot);
     const newer = newerSlot(own, slot, { positionOf: input.positionOf, isMember });
-    return own === undefined ? newer : chooseMarks(newer, { ours: own, theirs: slot }, hasGoneOn(state, finding));
+    return own === undefined ? newer : mergeSets(newer, { ours: own, theirs: slot }, evidence);
   });
   return { ...state, tables, assignments: withEntry(state.assignments, table.id, slots) };
 }

@@ -408,6 +408,19 @@ describe("a manager whose metadata may be restored", () => {
     expect(play.leads[0]).toBe(2);
   });
 
+  test("does not give a slot back to a former leader that was dropped, even if the slot has lost a replica since", async () => {
+    const play = await start(3, { replicas: 3 });
+    const restore = await play.copyMetadata();
+    await play.post("/v1/nodes/demo-nodes-2/drain", { isDraining: true, owner: "o" });
+    await declare(play, { replicas: 2 });
+    await play.pass(5000);
+    play.node(0).pulse = "gone";
+    await play.pass(2000);
+    expect([play.leads, marksOf(play)]).toEqual([[0, 2, 0], "out member"]);
+    await restore();
+    expect([play.leads, marksOf(play)]).toEqual([[0, 2, 0], "out member"]);
+  });
+
   test.each<[Partial<TableSpec>, Partial<TableSpec>, string, string]>([
     [{}, ASYNCHRONOUS, "Asynchronous", "out out"],
     [ASYNCHRONOUS, {}, "Synchronous", "member member"],
@@ -432,6 +445,21 @@ describe("a manager whose metadata may be restored", () => {
     expect([grant(), marksOf(play)]).toEqual([600, "member out"]);
     play.node(2).pulse = "running";
     await play.elect();
+    await play.pass(50);
+    expect(grant()).toBe(600);
+  });
+
+  test("of two nodes, lets a successor serve at once if it has heard the failed leader, and otherwise after seven seconds", async () => {
+    const play = await start(2);
+    const grant = () => play.session.leadership.grant(play.state, { ...play.node(1), epoch: play.state.epoch });
+    await play.elect();
+    await play.pass(100);
+    play.node(0).pulse = "gone";
+    await play.pass(800);
+    expect([play.leads, marksOf(play), grant()]).toEqual([[0, 2], "out member", 600]);
+    await play.elect();
+    await play.pass(6950);
+    expect(grant()).toBe(0);
     await play.pass(50);
     expect(grant()).toBe(600);
   });

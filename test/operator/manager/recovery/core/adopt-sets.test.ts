@@ -1,10 +1,12 @@
 import { expect, test } from "vitest";
-import { replicaId } from "../../../../../node/meta/ids.ts";
+import { type NodeId, replicaId } from "../../../../../node/meta/ids.ts";
 import { type SetMark, setMarkOf, withSetMark } from "../../../../../node/meta/topology/in-sync-set.ts";
-import type { SlotAssignment } from "../../../../../node/meta/topology/topology.ts";
+import type { Replica, SlotAssignment } from "../../../../../node/meta/topology/topology.ts";
 import { MIN_TERM_LEAP } from "../../../../../node/meta/topology/voters.ts";
-import { chooseMarks, leapIfStale } from "../../../../../operator/manager/recovery/core/adopt-sets.ts";
+import { leapIfStale, mergeSets } from "../../../../../operator/manager/recovery/core/adopt-sets.ts";
 import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
+
+const isMember = () => true;
 
 function slotOf(marks: readonly SetMark[], leader = 0): SlotAssignment {
   const replicas = marks.map((mark, i) => withSetMark({ id: replicaId(i + 1), node: nodeIdOf(i) }, mark));
@@ -16,12 +18,26 @@ test.each([
   [true, ["member", "member", 7]],
 ])("a merged slot has the marks that its leader has followed (the metadata's: %s)", (hasGoneOn, marks) => {
   const sides = { ours: slotOf(["member", "member", 7]), theirs: slotOf(["member", "out"]) };
-  expect(chooseMarks(sides.ours, sides, () => hasGoneOn).replicas.map(setMarkOf)).toEqual(marks);
+  expect(mergeSets(sides.ours, sides, { hasGoneOn: () => hasGoneOn, isMember }).replicas.map(setMarkOf)).toEqual(marks);
 });
 
 test("a slot that has failed over in the lost history keeps its marks, whatever its former leader has stored", () => {
   const sides = { ours: slotOf(["member", "member"]), theirs: slotOf(["out", "member"], 1) };
-  expect(chooseMarks(sides.theirs, sides, () => true)).toBe(sides.theirs);
+  expect(mergeSets(sides.theirs, sides, { hasGoneOn: () => true, isMember })).toBe(sides.theirs);
+});
+
+test("the leader of the lost history replaces a dropped one, unless all its members are retired", () => {
+  const sides = { ours: slotOf(["member", "member", "member"]), theirs: slotOf(["out", "member"], 1) };
+  expect(mergeSets(sides.ours, sides, { hasGoneOn: () => false, isMember })).toEqual(sides.theirs);
+  const isFirst = (node: NodeId) => node === nodeIdOf(0);
+  expect(mergeSets(sides.ours, sides, { hasGoneOn: () => false, isMember: isFirst })).toBe(sides.ours);
+});
+
+test("the term leaps if a replaced leader may have served alone since the restore, so that its writes are saved", () => {
+  const sides = { ours: slotOf(["member", "out"]), theirs: slotOf(["out", "member"], 1) };
+  const hasGoneOn = ({ node }: Replica) => node === nodeIdOf(0);
+  const { leader, term } = mergeSets(sides.theirs, sides, { hasGoneOn, isMember });
+  expect([leader, term > MIN_TERM_LEAP]).toEqual([1, true]);
 });
 
 test("the term leaps if a follower was promoted by a stale mark, so that the lost writes are saved", () => {
