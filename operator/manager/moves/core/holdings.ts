@@ -7,7 +7,7 @@ import { canSpare } from "../../consensus/core/majorities.ts";
 import { type ClusterState, isRetired, type Observations } from "../../core/cluster-state.ts";
 import { chooseSuccessor, isAhead } from "../../core/plan.ts";
 import { usesSet } from "../../core/set-standing.ts";
-import { findSlots, type PlacedSlot } from "../../core/slot-changes.ts";
+import { findSlots, type PlacedSlot, slotsLedBy } from "../../core/slot-changes.ts";
 
 /** The node's replica counts for each table that it holds, highest count first. */
 export function holdingsOf(state: ClusterState, node: NodeId): TableHolding[] {
@@ -49,27 +49,32 @@ export function findUnsafeSlots(state: ClusterState, node: NodeId, observed: Obs
 
 /** Counts, for each consistent table, the slots that would have no majority of in-sync voters without this node. */
 export function slotsNeedingVote(state: ClusterState, node: NodeId, observed: Observations): SlotsOfTable[] {
-  return countSlots(state, (slot) => slot.consensus !== undefined && !canSpare(slot, node, observed));
+  const needing = findSlots(state, (slot) => slot.consensus !== undefined && !canSpare(slot, node, observed));
+  return countByTable(state, needing);
 }
 
 /**
  * Counts, by table, the slots that would be left without a leader if the node were retired.
  * The node leads these slots, and no successor can be chosen, for example because another replica's node is down.
+ * @param known.isCovered whether a follower has every acknowledged write. In a slot with an in-sync set, that follower can lead.
  */
-export function slotsWithoutSuccessor(state: ClusterState, node: NodeId, observed: Observations): SlotsOfTable[] {
+export function slotsWithoutSuccessor(
+  state: ClusterState,
+  node: NodeId,
+  { observed, isCovered }: { readonly observed: Observations; readonly isCovered: (placed: PlacedSlot) => boolean },
+): SlotsOfTable[] {
   const isMember = (other: NodeId) => other !== node && state.nodes.has(other) && !isRetired(state, other);
-  const isStuck = (slot: SlotAssignment) =>
-    slot.consensus === undefined && chooseSuccessor(slot, isMember, observed) < 0;
-  return countSlots(state, (slot) => slot.replicas[slot.leader]?.node === node && isStuck(slot));
+  const hasSuccessor = (placed: PlacedSlot) =>
+    placed.slot.consensus !== undefined ||
+    chooseSuccessor(placed.slot, isMember, observed) >= 0 ||
+    (usesSet(placed.slot) && isCovered(placed));
+  const stuck = slotsLedBy(state, node).filter((placed) => !hasSuccessor(placed));
+  return countByTable(state, stuck);
 }
 
 interface SlotsOfTable {
   readonly table: string;
   readonly slots: number;
-}
-
-function countSlots(state: ClusterState, isCounted: (slot: SlotAssignment) => boolean): SlotsOfTable[] {
-  return countByTable(state, findSlots(state, isCounted));
 }
 
 export function countByTable(state: ClusterState, slots: readonly PlacedSlot[]): SlotsOfTable[] {

@@ -109,7 +109,7 @@ export function retireNode(
   const isDamaged = request.damage !== undefined;
   const fault = request.isForced ? lossFault(state, node, { copies, isCovered, isDamaged }) : drainFault(state, node);
   // Do not retire a damaged node whose slots would get no successor. Serving its readable data is better than having no leader.
-  const stuck = fault === undefined && isDamaged ? stuckFault(state, node, observed) : undefined;
+  const stuck = fault === undefined && isDamaged ? stuckFault(state, node, { observed, isCovered }) : undefined;
   if (stuck) return stuck;
   return fault ?? change(state, record, { state: "retired", drainedBy: record.drainedBy });
 }
@@ -159,8 +159,12 @@ function majorityFault(state: ClusterState, node: TopologyNode, observed: Observ
   return refuse("HoldsReplicas", message);
 }
 
-function stuckFault(state: ClusterState, node: TopologyNode, observed: Observations): StepResult | undefined {
-  const stuck = slotsWithoutSuccessor(state, node.id, observed);
+function stuckFault(
+  state: ClusterState,
+  node: TopologyNode,
+  known: Parameters<typeof slotsWithoutSuccessor>[2],
+): StepResult | undefined {
+  const stuck = slotsWithoutSuccessor(state, node.id, known);
   if (stuck.length === 0) return undefined;
   const tables = listTables(stuck.map(({ table, slots }) => `${table}: ${slots} slots`));
   const message = `no replica can take over the slots of node ${node.name} (${tables}) until the other nodes that hold them are back`;

@@ -206,9 +206,11 @@ describe("a follower outside the in-sync set", () => {
       false,
     ],
     ["a log that it reports as intact", { evidence: "intact", table: MIN_IN_SYNC }, false],
-  ])("takes over, also after a retirement, only by a valid stop record: it has %s", (_, scene, takesOver) => {
-    const { state, view } = setUp({ ...scene, change: (placed) => change(scene.change?.(placed) ?? placed) });
+  ])("takes over, also from a damaged or retired leader, only by a valid stop record: it has %s", (_, scene, takesOver) => {
+    const outside: Scene = { ...scene, change: (placed) => change(scene.change?.(placed) ?? placed) };
+    const { state, view } = setUp(outside);
     expect(explainBlocker(state, { node: ABSENT }, view) === undefined).toBe(takesOver);
+    expect(refusalOf(outside) === undefined).toBe(takesOver);
     const retired = recordStart(state, registerRequest(9, { name: "demo-nodes-0" }));
     const leaderless = planState(retired, planContext({ isFenced: () => false }));
     const listComplete = (slot: SlotAssignment) => findCompleteInSet(leaderless, slot, view);
