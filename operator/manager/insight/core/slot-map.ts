@@ -10,6 +10,7 @@ import type { NodeId } from "../../../../node/meta/ids.ts";
 import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import type { Observations } from "../../core/cluster-state.ts";
 import { isReplicaInSync } from "../../core/plan.ts";
+import { isFullCopy } from "../../core/set-standing.ts";
 import { isLed } from "../../core/status.ts";
 import type { SlotLoads } from "../../moves/core/move-layout.ts";
 
@@ -100,6 +101,6 @@ function estimateLag(slot: SlotAssignment, observed: Observations): number {
 
 function stateOf(slot: SlotAssignment, replica: Replica, observed: Observations): ShownReplica["state"] {
   if (observed.positionOf(replica.id)?.state === REPLICA_COPYING) return "copying";
-  const isInSync = replica === slot.replicas[slot.leader] ? isLed(slot, observed) : isReplicaInSync(replica, observed);
+  const isInSync = replica === slot.replicas[slot.leader] ? isLed(slot, observed) : isFullCopy(slot, replica, observed);
   return isInSync ? "inSync" : "catchingUp";
 }

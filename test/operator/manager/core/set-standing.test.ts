@@ -1,6 +1,7 @@
 /** Tests that the status, restarts and hand-overs count the members of a synchronous table's in-sync set. */
 
 import { expect, test } from "vitest";
+import type { SlotsReply } from "../../../../node/meta/api/insight-api.ts";
 import type { StatusReply, TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import { countOneCopyByFollower } from "../../../../operator/manager/core/status.ts";
 import { STEADY_MS } from "../../../../operator/manager/failover/core/leader-spread.ts";
@@ -34,6 +35,14 @@ test("a follower that is in sync counts only once it is a set member", async () 
   await join();
   expect((await status()).slots).toEqual({ total: 16, withLeader: 16, underReplicated: 0, lost: 0 });
   expect([(await status()).isReady, await safety()]).toMatchObject([true, { isSafe: true }]);
+});
+
+test("a table's slot list shows a follower as in sync only once it is a set member", async () => {
+  const { play, join } = await startWithAwaitedFollower();
+  const countOutOfSync = async () => ((await play.get("/v1/tables/t/slots")) as SlotsReply).nodes.map((one) => one.outOfSync);
+  expect(await countOutOfSync()).toEqual([0, 16]);
+  await join();
+  expect(await countOutOfSync()).toEqual([0, 0]);
 });
 
 test("a suspect set member does not make its leader's restart safe", async () => {
