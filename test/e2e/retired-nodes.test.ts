@@ -128,28 +128,37 @@ async function acceptLoss(): Promise<string> {
   return process.output;
 }
 
-test("if a leader loses its disk before its follower ever synced, empty slots recover, and a written slot needs pika accept-loss", async () => {
-  await client.putCluster(putClusterRequest(2));
-  const [leader, follower] = [await startMember("a"), await startMember("b")];
-  for (const { process } of [leader, follower]) await saysReady(process);
-  follower.process.signal("SIGKILL");
-  await follower.process.ended();
-  await client.putTable("default", putTableRequest({ slots: 8, replicas: 2 }));
-  const table = () => client.table("default");
-  await waitFor(async () => (await table()).slots.withLeader === 4, { timeoutMs: 60_000 });
-  // The key "b" is in the first half of the slots, which the first node leads.
-  await connect(leader.port).set("b", "only here");
-  await waitFor(async () => (await table()).keys === 1, { timeoutMs: 60_000 });
-  leader.process.signal("SIGKILL");
-  await leader.process.ended();
-  rmSync(directoryOf("a"), { recursive: true });
-  const { port } = await startMember("a");
-  await startMember("b");
-  await expect.poll(async () => (await table()).slots, { timeout: 60_000 }).toMatchObject({ withLeader: 7, lost: 1 });
-  await expect.poll(async () => notesOf(await table()).join()).toContain("pika accept-loss default");
-  expect(await acceptLoss()).toContain("1 of 8 slots of default were recreated empty");
-  expect(await connect(port).set("b", "again", "GET")).toBeNull();
-}, 300_000);
+// A synchronous leader may have acknowledged a write since its last report, so even a slot that seemed empty needs a person.
+test.each([
+  { replication: "Synchronous", served: 8, lost: 8 },
+  { replication: "Asynchronous", served: 4, lost: 1 },
+] as const)(
+  "if a leader loses its disk before its follower ever synced, $lost of 8 slots need pika accept-loss ($replication)",
+  async ({ replication, served, lost }) => {
+    await client.putCluster(putClusterRequest(2));
+    const [leader, follower] = [await startMember("a"), await startMember("b")];
+    for (const { process } of [leader, follower]) await saysReady(process);
+    follower.process.signal("SIGKILL");
+    await follower.process.ended();
+    await client.putTable("default", putTableRequest({ slots: 8, replicas: 2, replication }));
+    const table = () => client.table("default");
+    // All replicas of a new synchronous table are set members, so the first node also takes over the second one's slots.
+    await waitFor(async () => (await table()).slots.withLeader === served, { timeoutMs: 60_000 });
+    // The key "b" is in the first half of the slots, which the first node leads.
+    await connect(leader.port).set("b", "only here");
+    await waitFor(async () => (await table()).keys === 1, { timeoutMs: 60_000 });
+    leader.process.signal("SIGKILL");
+    await leader.process.ended();
+    rmSync(directoryOf("a"), { recursive: true });
+    const { port } = await startMember("a");
+    await startMember("b");
+    await expect.poll(async () => (await table()).slots, { timeout: 60_000 }).toMatchObject({ withLeader: 8 - lost, lost });
+    await expect.poll(async () => notesOf(await table()).join()).toContain("pika accept-loss default");
+    expect(await acceptLoss()).toContain(`${lost} of 8 slots of default were recreated empty`);
+    expect(await connect(port).set("b", "again", "GET")).toBeNull();
+  },
+  300_000,
+);
 
 test("a retired node that returns quarantines its data and joins as a new node, and the quarantined data stay readable", async () => {
   await loseSecond();
