@@ -18,7 +18,7 @@ const KIB = 1024;
 /** The number of awaited syncs that a decision needs, so that a single sync, as at an election, causes no zeros. */
 const SAMPLE_SYNCS = 8;
 /** Zeros double the bytes that the log writes. With larger syncs than this on average, they would cost too much throughput. */
-const MAX_SYNC_BYTES = 32 * KIB;
+const MAX_SYNC_BYTES = 128 * KIB;
 /** A step lasts for about this many syncs, within the bounds below. */
 const STEP_SYNCS = 128;
 /** A cloud volume writes this much in one operation. */

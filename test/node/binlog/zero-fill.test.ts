@@ -64,7 +64,7 @@ test("a log gets no zeros if no reply waits for its syncs, or if they are large"
     await log.syncer.sync();
   }
   expect(countZeros(machine, log)).toEqual([0]);
-  await writeAndWait(log, 30, "v".repeat(64 * KIB));
+  await writeAndWait(log, 30, "v".repeat(256 * KIB));
   expect(countZeros(machine, log)).toEqual([0]);
 });
 
