@@ -36,6 +36,8 @@ export interface Channel {
   skipPing?(): void;
   /** Queues a message. Queued messages are sent in order at the end of the turn. Does nothing if the channel is closed. */
   send<N extends MessageName>(name: N, id: number, message: MessageOf<N>): void;
+  /** Writes the queued messages now, without waiting for the end of the turn. */
+  flush?(): void;
   /** Like `send`, but ahead of all queued messages. */
   sendUrgent<N extends MessageName>(name: N, id: number, message: MessageOf<N>): void;
 }

@@ -196,7 +196,8 @@ export class Replication {
       logger,
       random,
       epoch,
-      defer: queueMicrotask,
+      // Ticks run before microtasks, so an acknowledgement leaves before the replay of its entries begins (slot-replica.ts).
+      defer: process.nextTick,
       onLost: deps.onLostWrites,
       findLog: (table, slot) => host.find(table, slot),
       wantsTogether: (table) => hasGroups(source.current()?.tables.get(table)) && !this.consensus.hasTable(table),

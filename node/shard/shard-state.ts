@@ -67,6 +67,7 @@ export abstract class ShardState implements RunSlot {
   /** The end of the log that a synchronous leader has inherited, until that is confirmed. 0 at other times. */
   inheritedIndex = 0;
   leadership: Leadership | undefined = undefined;
+  isUsed = false;
   /** The quota of the slot's table, if it has one. */
   quota: SlotQuota | undefined = undefined;
   /** Whether the slot's table refuses clients' writes. */

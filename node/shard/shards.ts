@@ -256,8 +256,9 @@ export class Shards implements Executors {
     try {
       if (leaderships.isInUse) leaderships.logExpiries();
       const written = log.writer.endTurn();
-      if (this.#listenerCount > 0) this.#notify(written);
+      // This starts the sync, which then runs while the listeners ship the entries.
       leaderships.endTurn(true);
+      if (this.#listenerCount > 0) this.#notify(written);
       this.#node.endTurnTime();
       return undefined;
     } catch (thrown) {

@@ -392,9 +392,11 @@ export class ReplicationFollower {
     this.#deps.defer(() => {
       streams.isDeferred = false;
       const acks: StreamAck[] = [];
+      let isAwaited = false;
       for (const stream of streams.toAcknowledge) {
         const ack = stream.acknowledged;
         acks.push(ack);
+        isAwaited ||= stream.log.hasSetMembers;
         if (ack.durableIndex < ack.appendedIndex) streams.undurable.set(stream, ack.durableIndex);
         else streams.undurable.delete(stream);
       }
@@ -403,6 +405,8 @@ export class ReplicationFollower {
       for (let at = 0; at < acks.length; at += MAX_ACKS_PER_MESSAGE) {
         channel.send("binlogSyncAck", 0, { streams: acks.slice(at, at + MAX_ACKS_PER_MESSAGE) });
       }
+      // A synchronous leader's replies wait for this message.
+      if (isAwaited) channel.flush?.();
     });
   }
 }

@@ -73,6 +73,8 @@ interface LedSlot {
   readonly term: number;
   readonly startedAt: LogPosition;
   readonly followers: Map<ReplicaId, Follower>;
+  /** The followers' tracks. Each acknowledgement reads them all. */
+  tracks: readonly FollowerTrack[];
   readonly stopListening: () => void;
   onProgress: (() => void) | undefined;
 }
@@ -186,6 +188,7 @@ export class ReplicationLeader implements FollowerProgressSource {
       term: wanted.term,
       startedAt: log.last,
       followers: new Map(),
+      tracks: [],
       onProgress,
       stopListening: log.onWritten(() => {
         for (const follower of slot.followers.values()) {
@@ -275,6 +278,7 @@ export class ReplicationLeader implements FollowerProgressSource {
         });
       }
     }
+    slot.tracks = Array.from(slot.followers.values(), ({ track }) => track);
     this.#reportProgress(slot);
   }
 
@@ -289,7 +293,7 @@ export class ReplicationLeader implements FollowerProgressSource {
     }
     // Keep the log entries that some follower still lacks. If the next leader lacks them too, they must be saved as lost writes.
     // They are released once this log is known to match the next leader's.
-    const { needFrom } = progressOf([...slot.followers.values()].map(({ track }) => track));
+    const { needFrom } = progressOf(slot.tracks);
     slot.log.setFollowerProgress({ ...progressOf([]), needFrom });
     this.#noteProgress();
   }
@@ -402,8 +406,7 @@ export class ReplicationLeader implements FollowerProgressSource {
   }
 
   #reportProgress(slot: LedSlot): void {
-    const tracks = [...slot.followers.values()].map(({ track }) => track);
-    slot.log.setFollowerProgress(progressOf(tracks));
+    slot.log.setFollowerProgress(progressOf(slot.tracks));
     slot.onProgress?.();
     this.#noteProgress();
   }

@@ -55,6 +55,8 @@ export interface Leadership {
 
 interface TimedSlot {
   readonly leadership: Leadership | undefined;
+  /** Whether the slot is in the list of those that were used in this turn. Only `Leaderships` changes it. */
+  isUsed: boolean;
   /** Appends a no-op, unless the time of the slot's last entry is at least `leastMs`. Returns false if it cannot append now. */
   logTime(leastMs: number): boolean;
 }
@@ -74,7 +76,7 @@ export class Leaderships {
   readonly notifyServing: () => void;
   /** How many slots this node leads in each synchronous table. */
   readonly #syncSlotCounts = new Map<TableId, number>();
-  readonly #used = new Set<TimedSlot>();
+  readonly #used: TimedSlot[] = [];
   readonly #dueMs = new Map<TimedSlot, number>();
   #writers: TurnWriter[] = [];
 
@@ -120,7 +122,9 @@ export class Leaderships {
 
   /** Records that a command may read the slot in this turn, so that `noteExpiries` covers the slot. */
   noteUse(slot: TimedSlot): void {
-    this.#used.add(slot);
+    if (slot.isUsed) return;
+    slot.isUsed = true;
+    this.#used.push(slot);
   }
 
   /**
@@ -146,6 +150,6 @@ export class Leaderships {
     for (const [slot, dueMs] of this.#dueMs) {
       if (!slot.leadership?.isOpen || slot.logTime(dueMs)) this.#dueMs.delete(slot);
     }
-    if (this.#used.size > 0) this.#used.clear();
+    for (let slot = this.#used.pop(); slot !== undefined; slot = this.#used.pop()) slot.isUsed = false;
   }
 }

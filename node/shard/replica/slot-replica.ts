@@ -501,7 +501,9 @@ export class SlotReplica implements ReplicaLog {
   /** Called after each turn that logged entries of this slot. Records the log's new end, and starts a follower's replay. */
   #afterWrite(): void {
     this.#durable.written(this.#deps.node.log.syncer.written, this.shard.log.index);
-    this.#execute();
+    // A synchronous leader waits for the acknowledgement, but not for the replay, so the replay comes second.
+    if (this.hasSetMembers && this.role === "follower") queueMicrotask(() => this.#execute());
+    else this.#execute();
   }
 
   /** On a follower, starts executing the appended entries in the background, including those that arrive meanwhile. */
