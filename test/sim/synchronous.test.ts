@@ -15,6 +15,13 @@ test(`synchronous tables lose no acknowledged write, and recover in time (seeds 
   const results = await Array.fromAsync(runJob({ first, count, story: SYNCHRONOUS }));
   expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
   expect(results.flatMap(({ counts }) => Object.keys(counts))).toEqual(
-    expect.arrayContaining(["failovers", "hand-overs", "drops", "writes beside an awaited follower", "damaged logs refused", "damaged logs truncated"]),
+    expect.arrayContaining(["failovers", "hand-overs", "drops", "writes beside an awaited follower"]),
   );
+});
+
+test("a damaged log loses no acknowledged write, whether its node refuses it or takes it for a torn tail", async () => {
+  const results = await Array.fromAsync(runJob({ first: 1, count: 12, story: `${SYNCHRONOUS}/damagedDisk` }));
+  expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
+  const counted = results.flatMap(({ counts }) => Object.keys(counts));
+  expect(counted).toEqual(expect.arrayContaining(["damaged logs refused", "damaged logs truncated"]));
 });

@@ -10,6 +10,8 @@ export interface Job {
   readonly first: number;
   readonly count: number;
   readonly mutant?: string | undefined;
+  /** If true, the job runs in the cluster that `mutant` names, but does not plant it. */
+  readonly isControl?: boolean;
   readonly story?: string | undefined;
   /** If set, the job runs this large-cluster simulation instead of `story`. */
   readonly large?: LargeRun | undefined;

@@ -3,6 +3,7 @@
 import { present } from "../../../node/base/assert.ts";
 import { FLAG_ABSENT } from "../../../node/engine/cache/cache-entry.ts";
 import { type Patch, patchSources, replaceSources } from "../../support/runner/source-patches.ts";
+import type { Shape } from "./cluster.ts";
 import { SYNCHRONOUS_MUTANTS } from "./synchronous/mutants.ts";
 
 export interface Mutant extends Patch {
@@ -10,9 +11,14 @@ export interface Mutant extends Patch {
   readonly also?: Patch;
   /** Matches the failures that count as finding the mutant. A mutant that merely crashes proves nothing about the checks. */
   readonly foundBy: RegExp;
-  /** The story to run for this mutant. If absent, each seed chooses its story. */
-  readonly story?: string;
+  /** The story that exposes the mutant. */
+  readonly story: string;
+  /** The cluster settings that expose the mutant in a story of scenarios.ts. They override those that the seed chooses. */
+  readonly shape?: Partial<Shape>;
 }
+
+/** Repeats a constant of cluster.ts, which must not be loaded before a mutant is planted. */
+const ASYNCHRONOUS = { replication: "Asynchronous", minInSyncReplicas: 0, featureLevel: undefined } as const;
 
 const LOSS = /^(lost (write|commit)|changed commit|vanished read|stale read)/;
 const TORN = /^(half a transaction|broken pipeline|vanished read)/;
@@ -55,11 +61,15 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     file: "operator/manager/failover/core/failover.ts",
     edits: [["if (!isFenced(state, fencing, view)) return state;", ""]],
     foundBy: /^two leaders/,
+    story: "hiddenLeader",
+    shape: ASYNCHRONOUS,
   },
   "skip-hand-over-fence": {
     file: "node/replication/leadership/hand-overs.ts",
     edits: [["log.setFenced(true)", "log.setFenced(false)"]],
     foundBy: /^(lost write|error reply|early hand-over)/,
+    story: "plannedChanges",
+    shape: ASYNCHRONOUS,
   },
   "ignore-successors-backlog": {
     file: "operator/manager/failover/core/backlogs.ts",
@@ -87,11 +97,15 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
       ["this.#isReady(slot, replica)", "true"],
     ],
     foundBy: /^unfinished copy/,
+    story: "deathDuringCopy",
+    shape: ASYNCHRONOUS,
   },
   "ignore-term": {
     file: "node/replication/replicas/replica-roles.ts",
     edits: [["const isNewTerm =", 'if (log.role === "leader") continue; const isNewTerm =']],
     foundBy: /^two leaders/,
+    story: "oneDeath",
+    shape: ASYNCHRONOUS,
   },
   "lead-without-fetch": {
     file: "node/replication/core/candidacy.ts",
@@ -103,16 +117,21 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     file: "node/replication/core/follower-track.ts",
     edits: [["Math.max(this.appendedIndex, appendedIndex)", "this.sentIndex"]],
     foundBy: /^false acknowledgement/,
+    story: "storm",
   },
   "answer-before-log": {
     file: "node/calls/scheduling/turn.ts",
     edits: [["const error = this.#append();", "const error = void setImmediate(this.#append);"]],
     foundBy: /^(lost write|not set aside)/,
+    story: "storm",
+    shape: ASYNCHRONOUS,
   },
   "forget-grants-at-restart": {
     file: "node/replication/leadership/granter.ts",
     edits: [["?? this.#startedMs", "?? -Infinity"]],
     foundBy: /^two leaders/,
+    story: "hiddenLeader",
+    shape: { ...ASYNCHRONOUS, nodes: 3 },
   },
   "lead-unconfirmed": {
     file: "node/replication/core/replica-roles.ts",
@@ -169,6 +188,8 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
       ],
     ],
     foundBy: /^two leaders/,
+    story: "hiddenLeader",
+    shape: { ...ASYNCHRONOUS, nodes: 5, replicas: 3, leaders: "Together" },
   },
   "append-part-of-group": {
     file: "node/replication/streams/held-entries.ts",

@@ -9,11 +9,13 @@
  *   STORY=cuts          checks the replies that clients get behind a lasting network cut
  *
  * STORY=consistent/kill selects one story of a family.
+ * MUTANT=name plants a mutant (mutants.ts), and CONTROL=1 only uses its cluster settings. `make sim-mutants` takes several names.
  * FULL_RATE_NODES=1 makes the nodes of every seed skip requests on idle links, as those of a large cluster do.
  */
 
 import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
+import { present } from "../../../node/base/assert.ts";
 import { runJob } from "./jobs.ts";
 import { MUTANTS } from "./mutants.ts";
 
@@ -22,6 +24,7 @@ const PROGRESS_EVERY = 250;
 const first = readCount("FIRST", 1);
 const count = readCount("SEEDS", 1000);
 const mutant = process.env.MUTANT || undefined;
+const isControl = process.env.CONTROL === "1";
 const story = process.env.STORY || undefined;
 
 function readCount(name: string, usual: number): number {
@@ -34,7 +37,7 @@ function say(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-function replayOf(seed: number, name: string | undefined, reported = story ?? MUTANTS[name ?? ""]?.story): string {
+function replayOf(seed: number, name: string | undefined, reported: string | undefined): string {
   return `make sim SEEDS=1 FIRST=${seed}${name ? ` MUTANT=${name}` : ""}${reported ? ` STORY=${reported}` : ""}`;
 }
 
@@ -47,6 +50,7 @@ async function simulate(): Promise<boolean> {
       first: first + offset,
       count: Math.min(share, count - offset),
       mutant,
+      isControl,
       story,
       isTraced: count === 1,
     })) {
@@ -55,7 +59,7 @@ async function simulate(): Promise<boolean> {
       for (const [what, more] of Object.entries(result.counts)) counts.set(what, (counts.get(what) ?? 0) + more);
       if (result.failure !== undefined) {
         sum.failed++;
-        say(`FAILED ${result.failure} (${replayOf(result.seed, mutant)})`);
+        say(`FAILED ${result.failure} (${replayOf(result.seed, mutant, story)}${isControl ? " CONTROL=1" : ""})`);
       }
       if (++sum.seeds % PROGRESS_EVERY === 0) say(`${sum.seeds} of ${count} seeds, ${sum.failed} failed`);
     }
@@ -99,15 +103,21 @@ async function runEach(stories: readonly string[]): Promise<boolean> {
   return isPassed;
 }
 
-/** Returns the first seed in the range that finds the mutant. A seed does not count if it also fails without the mutant. */
+/**
+ * Returns the first seed in the range that finds the mutant.
+ * A seed that also fails without the mutant does not count. It shows a fault of its own, and so fails the run.
+ */
 async function search(name: string, range: { first: number; count: number }): Promise<number | undefined> {
-  const story = MUTANTS[name]?.story;
+  const { story, foundBy } = present(MUTANTS[name], `a mutant named ${name}`);
   for await (const { seed, failure } of runJob({ ...range, mutant: name, story })) {
-    if (!MUTANTS[name]?.foundBy.test(failure ?? "")) continue;
-    const [control] = await Array.fromAsync(runJob({ first: seed, count: 1, story }));
-    if (control?.failure !== undefined) continue;
-    say(`found ${name}: ${failure} (${replayOf(seed, name)})`);
-    return seed;
+    if (!foundBy.test(failure ?? "")) continue;
+    const [control] = await Array.fromAsync(runJob({ first: seed, count: 1, mutant: name, isControl: true, story }));
+    if (control?.failure === undefined) {
+      say(`found ${name}: ${failure} (${replayOf(seed, name, story)})`);
+      return seed;
+    }
+    say(`FAILED without a mutant: ${control.failure} (${replayOf(seed, name, story)} CONTROL=1)`);
+    process.exitCode = 1;
   }
   return undefined;
 }
@@ -119,7 +129,7 @@ async function search(name: string, range: { first: number; count: number }): Pr
  */
 async function findMutants(): Promise<boolean> {
   const seeds: Record<string, number> = JSON.parse(readFileSync(SEEDS_FILE, "utf8"));
-  const waiting = mutant ? [mutant] : Object.keys(MUTANTS);
+  const waiting = mutant?.split(" ") ?? Object.keys(MUTANTS);
   let isEachFound = true;
   const work = async () => {
     for (let name = waiting.shift(); name !== undefined; name = waiting.shift()) {

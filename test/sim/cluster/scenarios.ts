@@ -11,7 +11,15 @@ import { nodeOf, replicaOn } from "../../../operator/manager/core/together.ts";
 import { LOSS_WINDOW_MS } from "../../../operator/manager/failover/core/loss-window.ts";
 import { stageOf } from "../../../operator/manager/moves/core/move-marks.ts";
 import { hasSucceeded } from "./clients.ts";
-import { ASYNCHRONOUS, type Cluster, DETECTION_MS, isSynchronous, ONE_NODE, type Shape, WITHOUT_SETS } from "./cluster.ts";
+import {
+  ASYNCHRONOUS,
+  type Cluster,
+  DETECTION_MS,
+  isSynchronous,
+  ONE_NODE,
+  type Shape,
+  WITHOUT_SETS,
+} from "./cluster.ts";
 import { FAULTS } from "./faults.ts";
 import type { Machine } from "./machine.ts";
 import { crowdedLink, longLink, shapeOfNarrowLinks } from "./narrow-links.ts";

@@ -3,7 +3,7 @@
 import { syncBuiltinESMExports } from "node:module";
 import net from "node:net";
 import { messageOf } from "../../../node/base/errors.ts";
-import { Cluster } from "./cluster.ts";
+import { Cluster, type Shape } from "./cluster.ts";
 import { ConsistentCluster } from "./consistent/cluster.ts";
 import { chooseConsistentScenario, FAMILY } from "./consistent/scenarios.ts";
 import { type LargeRun, setLargeStage } from "./large/story.ts";
@@ -27,6 +27,13 @@ export interface SeedResult {
  */
 const WARMING = { every: 44, remainder: 41 };
 
+export interface SeedOptions {
+  readonly story: string | LargeRun | undefined;
+  /** Overrides the cluster settings that the seed chooses for a story of scenarios.ts. */
+  readonly shape: Partial<Shape> | undefined;
+  readonly print: ((line: string) => void) | undefined;
+}
+
 const realSetImmediate = setImmediate;
 const memory = process.memoryUsage();
 
@@ -43,7 +50,7 @@ function combineSignals(signals: Iterable<AbortSignal>): AbortSignal {
 async function setStage(
   world: SimulatedWorld,
   seed: number,
-  story: string | LargeRun | undefined,
+  { story, shape: wanted }: SeedOptions,
 ): Promise<{ cluster: Cluster; name: string; play: () => Promise<void> }> {
   if (typeof story === "object") return setLargeStage(world, story);
   // Import these stories lazily, because only they need the client port, whose modules take long to load.
@@ -65,18 +72,15 @@ async function setStage(
     return { cluster, name, play: () => play(cluster) };
   }
   const { shape, play } = chooseScenario(world, seed, story);
-  const cluster = new Cluster(world, shape);
+  const cluster = new Cluster(world, { ...shape, ...wanted });
   return { cluster, name: play.name, play: () => play(cluster, seed) };
 }
 
-export async function runSeed(
-  seed: number,
-  story?: string | LargeRun,
-  print?: (line: string) => void,
-): Promise<SeedResult> {
+export async function runSeed(seed: number, options: SeedOptions): Promise<SeedResult> {
+  const { print } = options;
   const before = process.cpuUsage();
   const world = new SimulatedWorld(seed, print);
-  const { cluster, name, play } = await setStage(world, seed, story);
+  const { cluster, name, play } = await setStage(world, seed, options);
   const fail = (error: unknown) => {
     print?.(String((error as Error).stack));
     world.fail(messageOf(error));

@@ -58,7 +58,8 @@ const STORIES = new Map<Story, (nodes: number, course: number) => Partial<Shape>
   [transactionBehindCut, () => ({ leaders: "Together", slots: 4 })],
   [restoredMetadata, withWitness],
   [deathAfterDeath, () => ({ replicas: 2 })],
-  [damagedDisk, () => ({})],
+  // With small segments, a clean stop may leave no write in the log.
+  [damagedDisk, () => ({ planeOptions: { segmentBytes: 1024 * 1024 } })],
   [damagedLastCopy, (_, course) => (course % 3 === 0 ? ONE_NODE : { replicas: 2 })],
 ]);
 
