@@ -159,7 +159,9 @@ describe.skipIf(!canMount())("a full disk", () => {
     expect(await faultsOnceServed(writer, node.port)).toEqual([]);
   });
 
-  test("a cluster node with no free space hands over its slots, and still takes part in a failover", async () => {
+  test("a cluster node with no free space leaves the in-sync sets, helps in a failover, and rejoins", async ({
+    annotate,
+  }) => {
     const cluster = await LocalClusterProcess.create("full", 3);
     const disk = new SmallDisk(cluster.dataOf("node-1"), SIZE_MIB);
     const writers: ListWriter[] = [];
@@ -211,21 +213,26 @@ spec: {clusterRef: {name: full}, slots: 4, replicas: 3}
         timeoutMs: 60_000,
         what: `node ${node} to lead nothing`,
       });
+    const countOut = async () => {
+      const { assignments } = await cluster.askManagers((client) => client.topology());
+      const replicas = [...assignments.values()].flat().flatMap((slot) => slot.replicas);
+      return replicas.filter(({ isSetMember }) => !isSetMember).length;
+    };
     await awaitRelief(1);
+    await waitFor(async () => (await countOut()) > 0, { timeoutMs: 60_000, what: "a dropped follower" });
     for (const writer of writers) await writer.advanced(200);
-    expect(refusalsOf(a, /never/) + refusalsOf(b, /never/)).toBe(0);
+    // The full node is only a follower of these writers' slots.
+    expect([...a.failures, ...b.failures]).toEqual([]);
+    await annotate(`longest pause beside a full follower: ${Math.round(a.longestPauseMs)} ms`);
     refusalsOf(c, /^(OOM|MISCONF) .*(disk|no space)/i);
     for (const writer of writers) await writer.stop();
-    // Wait until the followers have all writes, because a failover may lose unreplicated ones.
-    const redis = cluster.client(0);
-    for (const tag of [...onFull, ...onRoomy]) await redis.set(`{${tag}} last`, "");
-    expect(await redis.wait(1, 60_000)).toBeGreaterThanOrEqual(1);
     expect((await listNodes())[2]?.leads).toBeGreaterThan(0);
     const resume = cluster.pause("node-2");
     await awaitRelief(2).finally(resume);
     clearInterval(filler);
     disk.makeRoom();
     await cluster.ready();
+    await expect.poll(countOut).toBe(0);
     expect(cluster.pidOf("node-1")).toBe(pid);
     for (const writer of writers) expect(await writer.faults(cluster.clientPort(1))).toEqual([]);
     await cluster.down();

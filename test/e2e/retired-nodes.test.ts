@@ -152,7 +152,9 @@ test.each([
     rmSync(directoryOf("a"), { recursive: true });
     const { port } = await startMember("a");
     await startMember("b");
-    await expect.poll(async () => (await table()).slots, { timeout: 60_000 }).toMatchObject({ withLeader: 8 - lost, lost });
+    await expect
+      .poll(async () => (await table()).slots, { timeout: 60_000 })
+      .toMatchObject({ withLeader: 8 - lost, lost });
     await expect.poll(async () => notesOf(await table()).join()).toContain("pika accept-loss default");
     expect(await acceptLoss()).toContain(`${lost} of 8 slots of default were recreated empty`);
     expect(await connect(port).set("b", "again", "GET")).toBeNull();
