@@ -154,9 +154,10 @@ class SwitchedTable {
     const rates = loads.map((): Record<Mode, number[]> => ({ Synchronous: [], Asynchronous: [] }));
     for (let round = 0; round <= rounds; round++) {
       const modes = ["Asynchronous", "Synchronous"] as const;
-      for (const mode of round % 2 === 0 ? modes : modes.toReversed()) {
-        await this.switchTo(mode);
-        for (const [i, load] of loads.entries()) {
+      for (const [i, load] of loads.entries()) {
+        // The two samples of a ratio are adjacent, because a shared machine's speed drifts within a round.
+        for (const mode of (round + i) % 2 === 0 ? modes : modes.toReversed()) {
+          await this.switchTo(mode);
           const rate = await this.sample(load);
           process.stderr.write(`${load.name}, ${mode}: ${Math.round(rate)} a second\n`);
           if (round > 0) rates[i]?.[mode].push(rate);
