@@ -39,7 +39,8 @@ test("a follower that is in sync counts only once it is a set member", async () 
 
 test("a table's slot list shows a follower as in sync only once it is a set member", async () => {
   const { play, join } = await startWithAwaitedFollower();
-  const countOutOfSync = async () => ((await play.get("/v1/tables/t/slots")) as SlotsReply).nodes.map((one) => one.outOfSync);
+  const countOutOfSync = async () =>
+    ((await play.get("/v1/tables/t/slots")) as SlotsReply).nodes.map((one) => one.outOfSync);
   expect(await countOutOfSync()).toEqual([0, 16]);
   await join();
   expect(await countOutOfSync()).toEqual([0, 0]);

@@ -206,17 +206,20 @@ describe("a follower outside the in-sync set", () => {
       false,
     ],
     ["a log that it reports as intact", { evidence: "intact", table: MIN_IN_SYNC }, false],
-  ])("takes over, also from a damaged or retired leader, only by a valid stop record: it has %s", (_, scene, takesOver) => {
-    const outside: Scene = { ...scene, change: (placed) => change(scene.change?.(placed) ?? placed) };
-    const { state, view } = setUp(outside);
-    expect(explainBlocker(state, { node: ABSENT }, view) === undefined).toBe(takesOver);
-    expect(refusalOf(outside) === undefined).toBe(takesOver);
-    const retired = recordStart(state, registerRequest(9, { name: "demo-nodes-0" }));
-    const leaderless = planState(retired, planContext({ isFenced: () => false }));
-    const listComplete = (slot: SlotAssignment) => findCompleteInSet(leaderless, slot, view);
-    const slots = findSlots(planState(leaderless, planContext({ listComplete })), () => true);
-    expect(slots.every(({ slot }) => slot.replicas[slot.leader]?.isSetMember)).toBe(takesOver);
-  });
+  ])(
+    "takes over, also from a damaged or retired leader, only by a valid stop record: it has %s",
+    (_, scene, takesOver) => {
+      const outside: Scene = { ...scene, change: (placed) => change(scene.change?.(placed) ?? placed) };
+      const { state, view } = setUp(outside);
+      expect(explainBlocker(state, { node: ABSENT }, view) === undefined).toBe(takesOver);
+      expect(refusalOf(outside) === undefined).toBe(takesOver);
+      const retired = recordStart(state, registerRequest(9, { name: "demo-nodes-0" }));
+      const leaderless = planState(retired, planContext({ isFenced: () => false }));
+      const listComplete = (slot: SlotAssignment) => findCompleteInSet(leaderless, slot, view);
+      const slots = findSlots(planState(leaderless, planContext({ listComplete })), () => true);
+      expect(slots.every(({ slot }) => slot.replicas[slot.leader]?.isSetMember)).toBe(takesOver);
+    },
+  );
 });
 
 test("no set member takes over while a live node has a topology that the metadata lacks", () => {
