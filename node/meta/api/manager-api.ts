@@ -384,7 +384,10 @@ export const tableSpecSchema = z.object({
   replicas: replicaCountSchema.nullable(),
   consistency: consistencySchema,
   clientRouting: clientRoutingSchema,
+  /** The hashes of the accepted passwords. If a PUT sends none, the table keeps those that it has, unless `access` is Open. */
   passwordHashes: passwordHashesSchema,
+  /** Declares that the table has no password, and removes the one that it had. It excludes `passwordHashes`. */
+  access: z.literal("Open").optional(),
   /** Whether replies wait for the leader's sync and the in-sync followers. From level 8 on, they do unless this says otherwise. */
   replication: z.enum(["Synchronous", "Asynchronous"]).optional(),
   /** How many followers must have a write before it is acknowledged. The default is 0. */

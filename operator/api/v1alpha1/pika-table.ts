@@ -23,6 +23,7 @@ import {
   secretKeyRef,
   withRules,
 } from "./fields.ts";
+import { OPEN_EXCLUDES_PASSWORD } from "./table/access.ts";
 import { findReplicationFault, TWO_REPLICAS_FAULT } from "./table/consistency.ts";
 import { DEFAULT_SLOTS, findDistributionFault } from "./table/distribution.ts";
 import { findKeyCountFault } from "./table/key-count.ts";
@@ -205,7 +206,13 @@ export const tableSpec = z
     passwordSecretRef: secretKeyRef
       .optional()
       .describe(
-        "Password of the table. A password under <key>-previous in the same Secret is accepted too. If unset, anybody who can connect can use the table.",
+        "Password of the table. A password under <key>-previous in the same Secret is accepted too. If unset, an existing table keeps its password, and a new one gets a generated password. Under pika up, a new table gets none.",
+      ),
+    access: z
+      .enum(["Open"])
+      .optional()
+      .describe(
+        "Open lets anybody who can connect use the table, and removes the password that it had. It excludes passwordSecretRef. A new standby needs one of the two.",
       ),
     connectionSecret: connectionSecret.describe(
       "Name of a Secret that the operator maintains for applications, with host, port, username, password, combined-password, uri, url and ca.crt. If unset or empty, there is no such Secret.",
@@ -298,6 +305,10 @@ export const pikaTable = z
   .refine(({ spec }) => spec.consistency !== "Consistent" || spec.replicas !== 2, {
     message: TWO_REPLICAS_FAULT,
     path: ["spec", "replicas"],
+  })
+  .refine(({ spec }) => spec.access === undefined || spec.passwordSecretRef === undefined, {
+    message: OPEN_EXCLUDES_PASSWORD,
+    path: ["spec", "access"],
   })
   .superRefine(({ spec }, context) => {
     const fault = findDistributionFault(spec) ?? findKeyCountFault(spec);

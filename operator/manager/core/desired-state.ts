@@ -144,10 +144,11 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   const state = current === undefined ? stored : confirmDeclaration(stored, current.table.id);
   const { owner, generation } = request;
   const requested = withStandbyShape(request.spec, current?.spec);
-  const spec = toStoredSpec(requested);
+  const spec = withKeptPassword(toStoredSpec(requested), current?.spec);
   const ofStandby = findStandbyFault(spec, current);
   if (ofStandby) return { ok: false, fault: ofStandby };
-  const unworkable = layoutFault(requested) ?? replicationFault(spec) ?? replicasFault(spec) ?? quotaFault(spec);
+  const unworkable =
+    accessFault(spec) ?? layoutFault(requested) ?? replicationFault(spec) ?? replicasFault(spec) ?? quotaFault(spec);
   if (unworkable) return unworkable;
   const ofUsers = findDeclaredFault(state, name, spec.users) ?? (current ? undefined : findLoginClash(state, name));
   if (ofUsers) return { ok: false, fault: ofUsers };
@@ -178,6 +179,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
     generation === current.generation &&
     spec.restore === current.spec.restore &&
     spec.replication === current.spec.replication &&
+    spec.access === current.spec.access &&
     isSameData(spec.replicaOf, current.spec.replicaOf) &&
     isSameData(sourced.restoreSource, current.restoreSource) &&
     isSameData(spec.users, current.spec.users);
@@ -216,6 +218,17 @@ function sourceToStore({ spec, restoreSource }: PutTableRequest): Pick<TableReco
 function toStoredSpec(requested: RequestedSpec): TableSpec {
   const { distribution: _distribution, orderedKeys: _orderedKeys, ...rest } = requested;
   return { ...rest, ...keyLayoutOf(requested) };
+}
+
+/** Only `access: Open` removes a password. A spec that merely lacks one gets the stored hashes. */
+function withKeptPassword(spec: TableSpec, stored: TableSpec | undefined): TableSpec {
+  const isOmitted = spec.passwordHashes.length === 0 && spec.access === undefined;
+  return isOmitted && stored ? { ...spec, passwordHashes: stored.passwordHashes } : spec;
+}
+
+function accessFault({ access, passwordHashes }: TableSpec): DesiredResult | undefined {
+  if (access === undefined || passwordHashes.length === 0) return undefined;
+  return refuse("BadRequest", "access is Open, so passwordHashes must be empty", "spec.access");
 }
 
 function layoutFault(spec: RequestedSpec): DesiredResult | undefined {

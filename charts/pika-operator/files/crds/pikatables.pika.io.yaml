@@ -142,6 +142,8 @@ spec:
                   message: "spec.orderedKeys cannot be true with keyCount Approximate, because the ordered index must know which keys are new: leave it out, or use a table with keyCount Exact"
                 - rule: "!(has(self.keyCount) && self.keyCount == 'Approximate') || !has(self.quota) || !has(self.quota.maxBytes)"
                   message: "spec.quota.maxBytes cannot be set with keyCount Approximate, because the table's size can be too high: leave it out, or use a table with keyCount Exact"
+                - rule: "!has(self.access) || !has(self.passwordSecretRef)"
+                  message: "spec.access cannot be Open in a table with a password: remove spec.access, or remove spec.passwordSecretRef to open the table"
                 - rule: "!has(self.tableName) || self.tableName == '' || (self.tableName != 'admin' && self.tableName.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$'))"
                   message: spec.tableName must be at most 40 lower-case letters, digits and '-', starting with a letter, and not 'admin', which is the administrator
                 - rule: "!has(self.minInSyncReplicas) || self.minInSyncReplicas < (has(self.replicas) ? self.replicas : (has(self.consistency) && self.consistency == 'Consistent') ? 3 : 2)"
@@ -259,7 +261,7 @@ spec:
                     - Approximate
                 passwordSecretRef:
                   type: object
-                  description: Password of the table. A password under <key>-previous in the same Secret is accepted too. If unset, anybody who can connect can use the table.
+                  description: Password of the table. A password under <key>-previous in the same Secret is accepted too. If unset, an existing table keeps its password, and a new one gets a generated password. Under pika up, a new table gets none.
                   required:
                     - name
                     - key
@@ -274,6 +276,11 @@ spec:
                       description: Key within the Secret.
                       minLength: 1
                       maxLength: 253
+                access:
+                  type: string
+                  description: Open lets anybody who can connect use the table, and removes the password that it had. It excludes passwordSecretRef. A new standby needs one of the two.
+                  enum:
+                    - Open
                 connectionSecret:
                   type: string
                   description: Name of a Secret that the operator maintains for applications, with host, port, username, password, combined-password, uri, url and ca.crt. If unset or empty, there is no such Secret.

@@ -2,6 +2,7 @@
 
 import { MAX_SPLIT_KEY_BYTES, MAX_SPLIT_KEYS, SORT_REMEDY } from "../../../../node/meta/tables/split-keys.ts";
 import { RESOURCE_NAME_RULE, type ValidationRule } from "../fields.ts";
+import { OPEN_EXCLUDES_PASSWORD } from "./access.ts";
 import { CONSISTENT_IS_NOT_ASYNCHRONOUS, MIN_IN_SYNC_IS_NOT_ASYNCHRONOUS, TWO_REPLICAS_FAULT } from "./consistency.ts";
 import {
   KEYS_NEED_RANGE,
@@ -139,6 +140,7 @@ export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
   ),
   ...DISTRIBUTION_RULES,
   ...KEY_COUNT_RULES,
+  { rule: "!has(self.access) || !has(self.passwordSecretRef)", message: `spec.access ${OPEN_EXCLUDES_PASSWORD}` },
   {
     rule: "!has(self.tableName) || self.tableName == '' || (self.tableName != 'admin' && self.tableName.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$'))",
     message:
