@@ -38,6 +38,11 @@ export const TRANSITIONS = [
   { name: "synchronousTables", introducedIn: "0.8.0" },
   /** Without `failover.replaceAfterSeconds`, a node that stays down is replaced after the default time. 0.7.0 never replaces it. */
   { name: "replacementByDefault", introducedIn: "0.8.0" },
+  /**
+   * Only `access: Open` removes a password, and nodes in protected mode refuse remote clients of a table with neither.
+   * 0.7.0 drops that field, and removes the password of a table whose spec has none.
+   */
+  { name: "declaredAccess", introducedIn: "0.8.0" },
 ] as const;
 
 export type Transition = (typeof TRANSITIONS)[number]["name"];

@@ -19,6 +19,7 @@ import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
 import { findSourceFault } from "../../../node/meta/tables/restore-source.ts";
 import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
+import { withKeptPassword } from "../../../node/meta/tables/table-access.ts";
 import { listDeclared } from "../../../node/meta/tables/table-users.ts";
 import type { TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { findReplicationFault, TWO_REPLICAS_FAULT } from "../../api/v1alpha1/table/consistency.ts";
@@ -218,12 +219,6 @@ function sourceToStore({ spec, restoreSource }: PutTableRequest): Pick<TableReco
 function toStoredSpec(requested: RequestedSpec): TableSpec {
   const { distribution: _distribution, orderedKeys: _orderedKeys, ...rest } = requested;
   return { ...rest, ...keyLayoutOf(requested) };
-}
-
-/** Only `access: Open` removes a password. A spec that merely lacks one gets the stored hashes. */
-function withKeptPassword(spec: TableSpec, stored: TableSpec | undefined): TableSpec {
-  const isOmitted = spec.passwordHashes.length === 0 && spec.access === undefined;
-  return isOmitted && stored ? { ...spec, passwordHashes: stored.passwordHashes } : spec;
 }
 
 function accessFault({ access, passwordHashes }: TableSpec): DesiredResult | undefined {

@@ -7,16 +7,22 @@
 
 import { hasTransition, PREVIOUS_RELEASE } from "../../../../node/base/transitions.ts";
 import type { StatusReply, TableReply, TableSpec } from "../../../../node/meta/api/manager-api.ts";
+import { withKeptPassword } from "../../../../node/meta/tables/table-access.ts";
 
 type HeldLevel = { readonly featureLevel?: number };
 
-/** Returns `spec` as the leading manager would store it. Sending more would make the stored spec look outdated for ever. */
+/**
+ * Returns `spec` in the form that the leading manager understands. Sending more would make the stored spec look outdated for ever.
+ * @param stored the manager's spec of the table, whose password an old manager keeps only if it is sent again.
+ */
 export function asStoredBy(
   { featureLevel, maxFeatureLevel = featureLevel }: Pick<StatusReply, "featureLevel" | "maxFeatureLevel">,
   spec: TableSpec,
+  stored?: TableSpec,
 ): TableSpec {
-  if (hasTransition({ featureLevel: maxFeatureLevel }, "synchronousTables")) return spec;
-  const { replication: _replication, ...known } = spec;
+  const manager = { featureLevel: maxFeatureLevel };
+  if (hasTransition(manager, "synchronousTables") && hasTransition(manager, "declaredAccess")) return spec;
+  const { replication: _replication, access: _access, ...known } = withKeptPassword(spec, stored);
   return known;
 }
 

@@ -11,6 +11,7 @@
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
 import type { TableReply, TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import type { StandbySpec } from "../../../../node/meta/api/standby-api.ts";
+import { withKeptPassword } from "../../../../node/meta/tables/table-access.ts";
 import { timeMsOfRestore } from "../backup.ts";
 import type { PikaTable } from "../pika-table.ts";
 import { DEFAULT_SLOTS, keyLayoutOf } from "./distribution.ts";
@@ -97,10 +98,10 @@ export function withAdoptedShape(wanted: TableSpec, shape: StatedShape, stored: 
 
 /**
  * Whether the managers' `stored` spec matches `declared`. For a standby, `slots`, `splitKeys` and `leaders` are not compared,
- * because the managers fill them in from the source.
+ * because the managers fill them in from the source. Nor is the password if `declared` keeps it.
  */
 export function isDeclared(stored: TableSpec, declared: TableSpec): boolean {
   const { slots, splitKeys, leaders } = stored;
   const shape = declared.replicaOf && { slots, splitKeys, leaders, ...(splitKeys && { orderedKeys: true }) };
-  return isSameData<object>(stored, { ...declared, ...shape });
+  return isSameData<object>(stored, { ...withKeptPassword(declared, stored), ...shape });
 }
