@@ -25,6 +25,7 @@ import {
 } from "./fields.ts";
 import { OPEN_EXCLUDES_PASSWORD } from "./table/access.ts";
 import { findReplicationFault, TWO_REPLICAS_FAULT } from "./table/consistency.ts";
+import { tableDeliverTo, userDeliverTo } from "./table/delivery.ts";
 import { DEFAULT_SLOTS, findDistributionFault } from "./table/distribution.ts";
 import { findKeyCountFault } from "./table/key-count.ts";
 import { findStandbyFaults, replicaOfSpec, STANDBY_SPEC_RULES } from "./table/replica-of.ts";
@@ -74,6 +75,7 @@ const user = z
     connectionSecret: connectionSecret.describe(
       "Name of a Secret that the operator maintains with this user's login, like the table's connectionSecret.",
     ),
+    deliverTo: userDeliverTo,
   })
   .meta(withRules(USER_RULES))
   .describe("A user of the table.");
@@ -223,6 +225,7 @@ export const tableSpec = z
       .describe(
         "Leaves the key ssl out of the connection Secrets of the table and its users. Spring Boot 3.1 and later needs this with Spring Cloud Bindings. Defaults to false.",
       ),
+    deliverTo: tableDeliverTo,
     users: users.optional(),
     clientRouting: z
       .enum(["Forward", "Redirect", "Standalone"])

@@ -289,6 +289,31 @@ spec:
                 connectionSecretOmitsSsl:
                   type: boolean
                   description: Leaves the key ssl out of the connection Secrets of the table and its users. Spring Boot 3.1 and later needs this with Spring Cloud Bindings. Defaults to false.
+                deliverTo:
+                  type: array
+                  description: "Secrets in other namespaces that the operator fills with the keys of the connection Secret. Each must exist, with the annotation pika.io/connection-from: <namespace>/<cluster>/<table>. The Secret of passwordSecretRef needs the annotation pika.io/password-of: <cluster>/<table>. pika up ignores this field."
+                  maxItems: 64
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - namespace
+                    - name
+                  items:
+                    type: object
+                    description: A Secret that its team creates.
+                    required:
+                      - namespace
+                      - name
+                    properties:
+                      namespace:
+                        type: string
+                        description: Namespace of the Secret.
+                        maxLength: 63
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      name:
+                        type: string
+                        description: Name of the Secret.
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                 users:
                   type: array
                   description: Users with limited rights in this table.
@@ -346,6 +371,31 @@ spec:
                         description: Name of a Secret that the operator maintains with this user's login, like the table's connectionSecret.
                         maxLength: 253
                         pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$
+                      deliverTo:
+                        type: array
+                        description: Secrets that the operator fills with this user's login, like the table's deliverTo. Their annotation pika.io/connection-from ends with /<user>.
+                        maxItems: 16
+                        x-kubernetes-list-type: map
+                        x-kubernetes-list-map-keys:
+                          - namespace
+                          - name
+                        items:
+                          type: object
+                          description: A Secret that its team creates.
+                          required:
+                            - namespace
+                            - name
+                          properties:
+                            namespace:
+                              type: string
+                              description: Namespace of the Secret.
+                              maxLength: 63
+                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                            name:
+                              type: string
+                              description: Name of the Secret.
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                 clientRouting:
                   type: string
                   description: Forward sends a command on to the slot's leader. Redirect redirects the client, as Redis Cluster does. Standalone forwards, and describes the table as one Redis without cluster support.
@@ -932,6 +982,36 @@ spec:
                         type: string
                         description: Name of the Secret.
                         maxLength: 253
+                deliveries:
+                  type: array
+                  description: The Secrets of deliverTo that may hold a login. The operator empties each before it leaves this list.
+                  maxItems: 4096
+                  items:
+                    type: object
+                    description: A Secret of deliverTo.
+                    required:
+                      - namespace
+                      - name
+                    properties:
+                      namespace:
+                        type: string
+                        description: Namespace of the Secret.
+                        maxLength: 63
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      name:
+                        type: string
+                        description: Name of the Secret.
+                        maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                      user:
+                        type: string
+                        description: The user whose login it gets. Absent for the table's.
+                        maxLength: 63
+                      endTime:
+                        type: string
+                        format: date-time
+                        description: When the operator first failed to empty the Secret.
+                        pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z))$
                 dynamicUsers:
                   type: array
                   description: The users that ACL SETUSER has created.

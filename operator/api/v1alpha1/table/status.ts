@@ -5,6 +5,7 @@ import { MAX_USER_NAME_LENGTH, MAX_USERS_OF_TABLE } from "../../../../node/meta/
 import { conditions, dateTime, reported, slotCounts, usageTime } from "../conditions.ts";
 import { listMap } from "../fields.ts";
 import { TABLE_MODES } from "./consistency.ts";
+import { deliveries } from "./delivery.ts";
 
 export const tableStatus = z
   .strictObject({
@@ -71,6 +72,7 @@ export const tableStatus = z
       .meta(listMap("name"))
       .optional()
       .describe("The users' connection Secrets that exist."),
+    deliveries,
     dynamicUsers: z
       .array(z.string().max(MAX_USER_NAME_LENGTH).describe("Name of the user, without the table's."))
       .max(MAX_USERS_OF_TABLE)
