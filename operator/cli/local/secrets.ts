@@ -43,7 +43,8 @@ export function writeBindings(
   featureLevel: number,
 ): void {
   const caFile = join(state.tlsDirectory, "ca.crt");
-  const secure = tls && { ca: existsSync(caFile) ? readFileSync(caFile, "utf8") : "" };
+  const acceptsPlain = tls?.mode === "preferred";
+  const secure = tls && { ca: existsSync(caFile) ? readFileSync(caFile, "utf8") : "", acceptsPlain };
   const place = { host, port: nodes[0]?.clientPort ?? 0, tls: secure, featureLevel };
   const logins = tables.flatMap((table) =>
     [table, ...(table.logins ?? [])].map((login) => ({ ...login, omitsSsl: table.connectionSecretOmitsSsl })),

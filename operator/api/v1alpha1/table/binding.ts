@@ -16,7 +16,7 @@ const CA_KEYS: readonly string[] = ["ca.crt", "certificates"];
  * The keys that a connection Secret has only with certain settings, such as the CA with TLS.
  * When the settings change, they may have to be removed from the existing Secret.
  */
-export const OPTIONAL_KEYS: readonly string[] = [...CA_KEYS, "ssl"];
+export const OPTIONAL_KEYS: readonly string[] = [...CA_KEYS, "ssl", "plain-uri"];
 
 export interface BindingInput {
   readonly host: string;
@@ -25,7 +25,7 @@ export interface BindingInput {
   /** Empty if there is no password. */
   readonly password: string;
   /** Undefined if clients connect in plain text. `ca` is the CA certificate in PEM, or "" if clients must already trust the CA. */
-  readonly tls: { readonly ca: string } | undefined;
+  readonly tls: { readonly ca: string; readonly acceptsPlain?: boolean } | undefined;
   /** If true, the connection Secret gets no `ssl` entry. */
   readonly omitsSsl?: boolean | undefined;
 }
@@ -39,7 +39,8 @@ const ANY_PASSWORD = "any";
 export function bindingEntries({ host, port, table, tls, ...input }: BindingInput): Readonly<Record<string, string>> {
   const password = input.password === "" && table !== "default" ? ANY_PASSWORD : input.password;
   const login = password === "" ? "" : `${table}:${escapeInUri(password)}@`;
-  const uri = `${tls ? "rediss" : "redis"}://${login}${host.includes(":") ? `[${host}]` : host}:${port}`;
+  const authority = `${login}${host.includes(":") ? `[${host}]` : host}:${port}`;
+  const uri = `${tls ? "rediss" : "redis"}://${authority}`;
   return {
     type: BINDING_TYPE,
     provider: "pika",
@@ -53,6 +54,8 @@ export function bindingEntries({ host, port, table, tls, ...input }: BindingInpu
     // Repeat the URI under `url` for Spring Cloud Bindings. That library reads neither `uri` nor `username`, so it would
     // otherwise log in to the table `default`.
     url: uri,
+    // For applications that cannot be given a CA. Without TLS, `uri` is already plain.
+    ...(tls?.acceptsPlain && { "plain-uri": `redis://${authority}` }),
     ...(tls?.ca ? Object.fromEntries(CA_KEYS.map((key) => [key, tls.ca])) : {}),
   };
 }

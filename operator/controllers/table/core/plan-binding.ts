@@ -1,6 +1,7 @@
 /** Plans the contents of the `connectionSecret` of a PikaTable and of each of its users. Pure. */
 
 import { loginOf } from "../../../../node/meta/tables/table-users.ts";
+import { servedModeOf } from "../../../api/v1alpha1/cluster/client-tls.ts";
 import { readAcceptedSpec } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import { previousKeyOf, type SecretKeyRef } from "../../../api/v1alpha1/passwords.ts";
 import { bindingEntries } from "../../../api/v1alpha1/table/binding.ts";
@@ -109,8 +110,7 @@ function guardOf({
  * Returns undefined unless every node serves TLS.
  */
 export function servedCertificateOf({ spec, cluster }: TableObservation): string | undefined {
-  const { mode = "Disabled" } = cluster?.status?.tls?.clients ?? {};
-  return mode === "Disabled" ? undefined : secretNames.clients(spec.clusterRef.name);
+  return servedModeOf(cluster?.status) === "Disabled" ? undefined : secretNames.clients(spec.clusterRef.name);
 }
 
 /** Whether an earlier PikaTable of the same table left this Secret behind, as `kubectl delete --cascade=orphan` does. */
@@ -146,7 +146,7 @@ export function planBinding(
     port: PORTS.client,
     table: binding.login,
     password: choosePassword(binding, before),
-    tls: ca === undefined ? undefined : { ca },
+    tls: ca === undefined ? undefined : { ca, acceptsPlain: servedModeOf(cluster?.status) === "Preferred" },
     omitsSsl: spec.connectionSecretOmitsSsl,
   });
   return bindingSecret({ namespace, name: clusterRef.name }, binding.name, entries);

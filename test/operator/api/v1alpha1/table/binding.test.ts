@@ -39,6 +39,12 @@ test("a connection Secret also has the CA under the Service Binding key `certifi
   expect(entries).toMatchObject({ "ca.crt": "PEM", certificates: "PEM" });
 });
 
+test("a connection Secret with TLS has `plain-uri` only while plain connections are accepted", () => {
+  const plainUriOf = (acceptsPlain: boolean) =>
+    bindingEntries({ ...PLACE, table: "orders", password: "p", tls: { ca: "PEM", acceptsPlain } })["plain-uri"];
+  expect([true, false].map(plainUriOf)).toEqual(["redis://orders:p@demo.team.svc:6379", undefined]);
+});
+
 test("an IPv6 address is bracketed in the URI and bare in host", () => {
   const entries = bindingEntries({ ...PLACE, host: "::1", table: "default", password: "" });
   expect(entries).toMatchObject({ host: "::1", uri: "redis://[::1]:6379" });
