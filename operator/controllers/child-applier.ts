@@ -54,7 +54,7 @@ export async function applyInOrder(
   const written: string[] = [];
   let blocker: Blocker | undefined;
   let isConfigStale = false;
-  for (const { resource, object, resourceVersion } of children) {
+  for (const { resource, object, ...options } of children) {
     if (isConfigStale && resource === STATEFUL_SETS) continue;
     const store = storeOf(caches, resource);
     const what = `${resource.kind} ${keyOf(object)}`;
@@ -63,7 +63,7 @@ export async function applyInOrder(
     try {
       // If `resourceVersion` is outdated, `apply` writes nothing.
       // That needs no blocker, because the object's change triggers another reconcile.
-      const result = await writer.apply(object, { owner, resource, store, signal, resourceVersion, inherited });
+      const result = await writer.apply(object, { owner, resource, store, signal, inherited, ...options });
       if (result.kind === "Applied") written.push(what);
       else if (result.kind === "FieldConflict") blocker ??= retry("FieldConflict", result.message, CONFLICT_RETRY_MS);
       else if (result.kind === "Terminating") blocker ??= retry("Terminating", `${what} is being deleted`);

@@ -2,7 +2,7 @@
  * Creates, updates and deletes the child objects of an owner, with server-side apply. An "intent" is a child's desired state.
  *
  * Invariants:
- * - An existing object is changed only if its controller reference has the owner's UID.
+ * - An existing object is changed only if its controller reference has the owner's UID, or if `retention` claims it.
  * - A write is skipped if the live object already has the intent's hash and field values. So an idle operator writes nothing.
  * - A manual edit of one of the intent's fields is reverted.
  * - A deletion has the object's UID and resourceVersion as preconditions.
@@ -43,6 +43,14 @@ export type ApplyResult =
   /** The child has changed or was deleted since it was read. Read it again. */
   | { readonly kind: "Outdated" };
 
+/** The settings of a child that can outlive its owner, so that the next owner of that name finds it. */
+export interface Retention {
+  /** Only `Delete` gives the child an owner reference. */
+  readonly policy: "Retain" | "Delete";
+  /** The label that marks an object without a controller as this child. It must have the value that the intent has. */
+  readonly label: string;
+}
+
 export interface ChildCall extends CallOptions {
   readonly owner: Owner;
   readonly resource: Resource;
@@ -52,6 +60,8 @@ export interface ChildCall extends CallOptions {
   readonly resourceVersion?: string | undefined;
   /** `blockOwnerDeletion`: whether a foreground deletion of the owner waits for this child. Defaults to true. */
   readonly blocksOwner?: boolean;
+  /** Set for a child that can outlive its owner. Create such a Secret with `reserve`, or a later `Retain` cannot release it. */
+  readonly retention?: Retention | undefined;
   /** Extra labels and annotations for the child. If the desired object already has one of these keys, it keeps its own value. */
   readonly inherited?: Metadata | undefined;
 }
@@ -88,7 +98,7 @@ export class ChildWriter {
     // Server-side apply would recreate it despite the resourceVersion, and a deleted Secret would return with its old data.
     if (!live && call.resourceVersion !== undefined) return { kind: "Outdated" };
     if (live) {
-      const conflict = describeConflict(live, owner, resource);
+      const conflict = isRetained(live, intent, call) ? undefined : describeConflict(live, owner, resource);
       if (conflict) return { kind: "FieldConflict", message: conflict };
       if (live.metadata.deletionTimestamp !== undefined) return { kind: "Terminating" };
     }
@@ -113,7 +123,9 @@ export class ChildWriter {
   async reserve(intent: KubeObject, call: ChildCall): Promise<void> {
     const { resource, store } = call;
     requireFresh(this.#fence, `create ${resource.kind} ${keyOf(intent)}`);
-    const { metadata, ...object } = this.#prepare(intent, call);
+    // Leave the owner reference to `apply`, which could not remove one that this field manager has set.
+    const retention = call.retention && { ...call.retention, policy: "Retain" as const };
+    const { metadata, ...object } = this.#prepare(intent, { ...call, retention });
     const { annotations: _, ...named } = metadata;
     const fieldManager = `${this.#options.fieldManager}-reserve`;
     try {
@@ -161,13 +173,14 @@ export class ChildWriter {
     }
   }
 
-  #prepare(intent: KubeObject, { owner, resource, blocksOwner = true, inherited }: ChildCall): KubeObject {
+  #prepare(intent: KubeObject, { owner, resource, blocksOwner = true, inherited, retention }: ChildCall): KubeObject {
     const reference = { ...owner, controller: true, blockOwnerDeletion: blocksOwner };
+    const owned = retention?.policy === "Retain" ? {} : { ownerReferences: [reference] };
     const object = {
       ...intent,
       apiVersion: apiVersionOf(resource),
       kind: resource.kind,
-      metadata: { ...withInherited(intent.metadata, inherited), ownerReferences: [reference] },
+      metadata: { ...withInherited(intent.metadata, inherited), ...owned },
     };
     const hash = sha256(canonicalJson(object)).slice(0, 32);
     const annotations = { ...object.metadata.annotations, [this.#options.hashAnnotation]: hash };
@@ -249,6 +262,14 @@ export class ChildWriter {
 
 function optionsOf({ signal, timeoutMs }: CallOptions): CallOptions {
   return { ...(signal === undefined ? {} : { signal }), ...(timeoutMs === undefined ? {} : { timeoutMs }) };
+}
+
+/** Whether `live` is a child that has outlived an owner, or that has never had one. */
+function isRetained(live: KubeObject, intent: KubeObject, { retention }: ChildCall): boolean {
+  if (!retention || controllerUidOf(live) !== undefined) return false;
+  const wanted = intent.metadata.labels?.[retention.label];
+  assert(wanted !== undefined, "a retained child has the label that marks it");
+  return live.metadata.labels?.[retention.label] === wanted;
 }
 
 function describeConflict(live: KubeObject, owner: Owner, resource: Resource): string | undefined {

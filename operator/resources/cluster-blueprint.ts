@@ -4,13 +4,17 @@
  * Builders are pure: the same blueprint gives the same objects.
  */
 
+import type { TlsMode } from "../api/v1alpha1/cluster/client-tls.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
+import type { Retention } from "../kube/child-writer.ts";
 import type { KubeObject, Resource } from "../kube/core/api-object.ts";
 
 export interface ClusterBlueprint {
   readonly namespace: string;
   readonly name: string;
   readonly spec: PikaCluster["spec"];
+  /** The TLS mode if the spec names none. `clientTlsOf` combines the two. */
+  readonly defaultTlsMode?: TlsMode | undefined;
   readonly clusterId: string;
   /** Whether the cluster's metadata have ever been written to etcd. If so, the managers must refuse an empty etcd. */
   readonly isBootstrapped: boolean;
@@ -57,6 +61,8 @@ export interface PlannedChild {
   readonly object: ChildIntent;
   /** If set, the child is written only if it still has this resourceVersion. */
   readonly resourceVersion?: string | undefined;
+  /** Set for a child that stays or goes with the cluster's volumes. */
+  readonly retention?: Retention | undefined;
 }
 
 /** Builds the `metadata` of an object that the operator creates in the cluster's namespace. */
