@@ -16,7 +16,7 @@ export const archiverOptions = {
   retentionDays: { kind: "count", default: 7, min: 1, max: 36_500, help: "how many days back can be restored" },
   verifyPeriodHours: {
     kind: "count",
-    default: 0,
+    default: 168,
     min: 0,
     max: 8760,
     help: "read and check the whole archive once in so many hours; 0: never",

@@ -34,6 +34,8 @@ export const TRANSITIONS = [
   { name: "heartbeatWithoutGrant", introducedIn: "0.8.0" },
   /** The managers' list of events has no `isStored`, which is always true. 0.7.0 refuses a list without that field. */
   { name: "eventsWithoutIsStored", introducedIn: "0.8.0" },
+  /** Without `--verify-period-hours`, an archiver checks its archive weekly. 0.7.0 never does, and its pods get no flag for a period of 0. */
+  { name: "archiveCheckByDefault", introducedIn: "0.8.0" },
   /** A table is synchronous unless its spec opts out, and its slots have in-sync sets. 0.7.0 can neither decode nor keep them. */
   { name: "synchronousTables", introducedIn: "0.8.0" },
   /** Without `failover.replaceAfterSeconds`, a node that stays down is replaced after the default time. 0.7.0 never replaces it. */

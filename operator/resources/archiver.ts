@@ -3,11 +3,12 @@
  * the archive, so its pod can be replaced at any time. It authenticates as a node does. Pure.
  */
 
+import { hasTransition } from "../../node/base/transitions.ts";
 import type { BackupSpec } from "../api/v1alpha1/backup.ts";
 import { managerUrls } from "./addresses.ts";
 import { backupTemplateOf, withArchive } from "./archive-access.ts";
 import { labelsOf, nameOf, PORTS, secretNames, selectorOf } from "./child-names.ts";
-import { childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
+import { type ClusterBlueprint, childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
 import { withQuickReplacement } from "./disruptions.ts";
 import { DEPLOYMENTS, SERVICE_ACCOUNTS } from "./kinds.ts";
 import {
@@ -39,7 +40,9 @@ const ORDERLY_STOP = { graceSeconds: 60, preStopSeconds: LEAVING_SECONDS + 5 };
  */
 export const REPLACE_AT_ONCE = { type: "RollingUpdate", rollingUpdate: { maxSurge: 0, maxUnavailable: 1 } };
 
-export function archiverChildren(place: PodPlace, backup: BackupSpec, credentialsHash: string): PlannedChild[] {
+type ArchiverPlace = PodPlace & Pick<ClusterBlueprint, "version">;
+
+export function archiverChildren(place: ArchiverPlace, backup: BackupSpec, credentialsHash: string): PlannedChild[] {
   const { name, spec } = place;
   const metadata = childMetadata(place, nameOf(name, "archiver"), labelsOf(name, "archiver"));
   const deployment = {
@@ -55,13 +58,15 @@ export function archiverChildren(place: PodPlace, backup: BackupSpec, credential
   ];
 }
 
-function partsOf(place: PodPlace, { schedule, retentionDays, verifyPeriodHours }: BackupSpec): PodParts {
+function partsOf(place: ArchiverPlace, { schedule, retentionDays, verifyPeriodHours }: BackupSpec): PodParts {
   const { flags: ofPeer, ...parts } = peerParts(place);
   const flags = {
     ...ofPeer,
     schedule,
     "retention-days": retentionDays,
-    "verify-period-hours": verifyPeriodHours || undefined,
+    "verify-period-hours": hasTransition(place, "archiveCheckByDefault")
+      ? verifyPeriodHours
+      : verifyPeriodHours || undefined,
   };
   return {
     role: "archiver",

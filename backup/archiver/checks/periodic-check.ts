@@ -59,7 +59,8 @@ export class PeriodicCheck {
 
   get report(): BackupCheck | undefined {
     const { check } = this.#deps.record.content;
-    if (check === undefined || this.#periodMs === 0) return undefined;
+    // No check runs while no table is archived, so none can be overdue.
+    if (check === undefined || this.#periodMs === 0 || this.#deps.guards().length === 0) return undefined;
     const { enabledMs, last, running } = check;
     return {
       deadlineMs: (last?.finishedMs ?? enabledMs) + 2 * this.#periodMs,

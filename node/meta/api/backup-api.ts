@@ -92,7 +92,7 @@ export const backupReportSchema = z.object({
   problem: problemSchema.optional(),
   /** The state of each named backup that the manager's last reply asked for. */
   backups: z.array(namedBackupStateSchema).max(MAX_NAMED_BACKUPS),
-  /** The state of the periodic check of the archive. Absent unless `verifyPeriodHours` is set. */
+  /** The state of the periodic check of the archive. Absent if it is off, or if no table is archived. */
   check: backupCheckSchema.optional(),
   /** Set if the bucket's object lock prevents deleting objects that are past the retention. */
   isRetentionLocked: z.literal(true).optional(),
@@ -261,7 +261,7 @@ export const backupStatusSchema = z.object({
   restorableUntilMs: countSchema.optional(),
   /** The oldest of the tables' `lastBaseCopyMs`. */
   lastBaseCopyMs: countSchema.optional(),
-  /** The state of the periodic check of the archive. Absent unless `verifyPeriodHours` is set. */
+  /** The state of the periodic check of the archive. Absent if it is off, or if no table is archived. */
   check: backupCheckSchema.optional(),
   /** When damage was last found in any table's archive: the highest `damage.foundMs` in `tables`. */
   lastDamageMs: countSchema.optional(),

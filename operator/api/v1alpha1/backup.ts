@@ -100,7 +100,7 @@ export const backupSpec = z
       .max(8760)
       .optional()
       .describe(
-        "The archiver reads and checks the whole archive once in so many hours, which costs requests and traffic. If unset or 0, it only probes a few objects.",
+        "The archiver reads and checks the whole archive once in so many hours, which costs requests and traffic. With 0, it only probes a few objects. Defaults to 168, or to 0 before version 0.8.0.",
       ),
     tables: tableNames.optional().describe("Tables to archive, by their names in the cluster. Defaults to all."),
     podTemplate: podTemplate.optional().describe("Settings for the archiver's pod."),

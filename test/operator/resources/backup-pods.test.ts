@@ -24,7 +24,14 @@ interface PodSpec {
 
 function placeOf(spec: object) {
   const parsed = clusterSpec.parse({ nodes: {}, ...spec });
-  return { namespace: "team", name: "demo", spec: parsed, image: "pika:1", clusterDomain: "cluster.local" };
+  return {
+    namespace: "team",
+    name: "demo",
+    spec: parsed,
+    version: "0.8.0",
+    image: "pika:1",
+    clusterDomain: "cluster.local",
+  };
 }
 
 const podOf = ({ spec }: ChildIntent): PodSpec => (spec as { template: { spec: PodSpec } }).template.spec;
@@ -95,9 +102,16 @@ test("NetworkPolicies let replicators reach the managers and the nodes' peer por
   expect([admitted(true), admitted(false)]).toEqual([["9230", "9222"], []]);
 });
 
-test("the archiver gets --verify-period-hours", () => {
-  const children = archiverChildren(placeOf({}), { ...S3, verifyPeriodHours: 24 }, "hash");
-  expect(argsOf(children.at(-1)?.object as ChildIntent)).toContain("--verify-period-hours 24");
+test.each([
+  ["0.8.0", 24, "24"],
+  ["0.8.0", 0, "0"],
+  ["0.8.0", undefined, undefined],
+  // A new flag would restart the archiver at the operator's upgrade.
+  ["0.7.0", 0, undefined],
+  ["0.7.0", 24, "24"],
+])("an archiver of %s with verifyPeriodHours %s gets --verify-period-hours %s", (version, verifyPeriodHours, flag) => {
+  const children = archiverChildren({ ...placeOf({}), version }, { ...S3, verifyPeriodHours }, "hash");
+  expect(/--verify-period-hours (\d+)/.exec(argsOf(children.at(-1)?.object as ChildIntent))?.[1]).toBe(flag);
 });
 
 test("each field of spec.backup becomes a flag that the archiver knows", () => {

@@ -11,7 +11,14 @@ const UNREACHABLE = { key: "node.kubernetes.io/unreachable", tolerationSeconds: 
 const QUICK = [{ key: "node.kubernetes.io/not-ready", tolerationSeconds: 30 }, UNREACHABLE];
 
 const spec = clusterSpec.parse({ nodes: {}, backup: BACKUP });
-const place = { namespace: "team", name: "demo", spec, image: "pika:1", clusterDomain: "cluster.local" };
+const place = {
+  namespace: "team",
+  name: "demo",
+  spec,
+  version: "0.8.0",
+  image: "pika:1",
+  clusterDomain: "cluster.local",
+};
 
 function jobOf(restore: RestoreSpec) {
   const table = { objectName: "copy", tableName: "orders", password: undefined, tls: undefined };

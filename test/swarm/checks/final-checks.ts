@@ -29,14 +29,14 @@ export async function compareReplicas({ cluster, verdict }: Ground): Promise<voi
 }
 
 /**
- * Checks that crashes, failovers and the retention have not damaged the archive. If periodic verification is enabled, its first
+ * Checks that crashes, failovers and the retention have not damaged the archive. Unless the periodic check is off, its first
  * run starts immediately and must finish.
  */
 async function checkArchive({ plan, cluster, verdict }: Ground): Promise<void> {
   const { backup } = await cluster.manager.status();
   if (!plan.steps.some(({ fault }) => fault === "lose-archive"))
     verdict.fail("archive", ...(backup?.tables.flatMap(({ damage }) => damage?.message ?? []) ?? []));
-  if (!valueAt(cluster.setup.cluster, "backup.verifyPeriodHours") || !backup?.tables.length) return;
+  if (valueAt(cluster.setup.cluster, "backup.verifyPeriodHours") === 0 || !backup?.tables.length) return;
   await verdict.expect("check of the archive", async () => {
     const check = (await cluster.manager.status()).backup?.check;
     return check?.last ? [] : [`the check is ${JSON.stringify(check)}`];

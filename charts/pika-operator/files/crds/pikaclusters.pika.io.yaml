@@ -1255,7 +1255,7 @@ spec:
                       maximum: 36500
                     verifyPeriodHours:
                       type: integer
-                      description: The archiver reads and checks the whole archive once in so many hours, which costs requests and traffic. If unset or 0, it only probes a few objects.
+                      description: The archiver reads and checks the whole archive once in so many hours, which costs requests and traffic. With 0, it only probes a few objects. Defaults to 168, or to 0 before version 0.8.0.
                       minimum: 0
                       maximum: 8760
                     tables:

@@ -252,6 +252,15 @@ describe("the periodic check of the archive", () => {
     expect([earlyMs, times.lateMs].map((timeMs) => covers(world.report?.windows ?? [], timeMs))).toEqual([true, false]);
   });
 
+  test("has no deadline while no table is archived", async () => {
+    const { world } = await startWorld(options);
+    await world.until(() => checkOf(world)?.last);
+    world.table = { ...ORDERS, isArchived: undefined };
+    world.epoch++;
+    await world.until(() => world.report === undefined);
+    expect(checkOf(world)).toBeUndefined();
+  });
+
   test("keeps a backup failed even if more objects are damaged than the stored check result can list", async () => {
     const { world, running, earlyMs, lateMs } = await startTwoRounds();
     await running.stop();
