@@ -6,12 +6,11 @@ import { openStore } from "../store/open-store.ts";
 import type { ArchiveVerbDeps } from "./archive-contents.ts";
 
 export async function deleteBackup(deletion: BackupDeletion, deps: ArchiveVerbDeps): Promise<void> {
-  const { location, name, clusterId, wasRequested } = deletion;
-  const { output, signal } = deps;
+  const { location, name, clusterId, wasRequested, isReleased } = deletion;
   const store = await openStore(location, deps);
   try {
-    const owner = await deleteNamedBackup(store, { name, clusterId, mayBeMissing: wasRequested }, { signal });
-    output.line(
+    const owner = await deleteNamedBackup(store, { name, clusterId, mayBeMissing: wasRequested, isReleased }, deps);
+    deps.output.line(
       owner
         ? `backup ${name} of cluster ${owner} is deleted`
         : `backup ${name} is deleted; the archive had not stored it`,

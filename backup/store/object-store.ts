@@ -53,6 +53,8 @@ export interface ObjectStore {
   readonly label: string;
   /** True once a delete has shown that the store keeps old versions, so that deleting frees no space. */
   readonly isVersioned?: boolean;
+  /** The time of the last listing by the store's clock, accurate to a second. Undefined if the store does not report it. */
+  readonly listedMs?: number | undefined;
   put(key: string, bytes: Buffer, call?: StoreCall): Promise<void>;
   /** The object, or its first `maxBytes`. Undefined if there is no such object. */
   get(key: string, call?: StoreCall & { readonly maxBytes?: number }): Promise<Buffer | undefined>;

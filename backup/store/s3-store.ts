@@ -50,6 +50,7 @@ async function readBody(body: Readable, maxBytes: number): Promise<Buffer> {
 class S3Store implements ObjectStore {
   readonly label: string;
   isVersioned = false;
+  listedMs: number | undefined;
   readonly #options: S3Options;
   readonly #client: BucketClient;
   readonly #clock: Clock;
@@ -153,9 +154,7 @@ class S3Store implements ObjectStore {
     const first = { ...query, Bucket: this.#options.bucket, Prefix: this.#options.prefix + folder };
     for (let token: string | undefined; ; ) {
       const input = token === undefined ? first : { ...first, StartAfter: undefined, ContinuationToken: token };
-      const page = await this.#retry("list", call, (send) =>
-        this.#client.sdk.send(new ListObjectsV2Command(input), send),
-      );
+      const page = await this.#retry("list", call, (send) => this.#client.sdk.send(this.#createListing(input), send));
       // Reject a malformed listing, because retention would draw wrong conclusions from it.
       // If the endpoint is an ordinary web server, for example, the SDK parses its page as an empty listing.
       const isStuck = page.IsTruncated && (!page.NextContinuationToken || page.NextContinuationToken === token);
@@ -169,6 +168,21 @@ class S3Store implements ObjectStore {
       if (!page.IsTruncated) return;
       token = page.NextContinuationToken;
     }
+  }
+
+  /** Creates the request for one page of a listing. Its reply sets `listedMs`. */
+  #createListing(input: ListObjectsV2CommandInput): ListObjectsV2Command {
+    const command = new ListObjectsV2Command(input);
+    command.middlewareStack.add(
+      (next) => async (request) => {
+        const result = await next(request);
+        const { headers } = result.response as { readonly headers?: { readonly date?: string } };
+        this.listedMs = Date.parse(headers?.date ?? "") || undefined;
+        return result;
+      },
+      { step: "deserialize" },
+    );
+    return command;
   }
 
   async #retry<T>(

@@ -19,13 +19,13 @@ export async function deleteBackup(
   const object = (await link.listMembers("pikabackups")).find(({ metadata }) => metadata.name === name);
   // The PikaBackup may belong to an earlier cluster of the same name, so take the archive's cluster id from its status.
   const status = object?.status as { readonly clusterID?: string; readonly time?: string } | undefined;
-  let clusterId = status?.clusterID;
+  let ownId: string | undefined;
   let wasRequested = object !== undefined;
   let isDeleted = false;
   const poll = async (): Promise<string | undefined> => {
     try {
       const withdrawn = await withdrawBackup(manager, name, deps);
-      clusterId ??= withdrawn.clusterId;
+      ownId = withdrawn.clusterId;
       wasRequested ||= withdrawn.wasRequested;
       if (object === undefined || isDeleted) return undefined;
     } catch (error) {
@@ -42,6 +42,11 @@ export async function deleteBackup(
   };
   await awaitOperator({ timeoutMs, lateText: `backup ${name} is still in the archive`, poll }, deps);
   if (object !== undefined && status?.time === undefined) await outwaitArchiver(deps);
-  const flags = [`--cluster-id=${clusterId}`, ...(wasRequested ? ["--ignore-missing"] : [])];
+  const clusterId = status?.clusterID ?? ownId;
+  // Without --cluster-id, the command in the pod gets the id from the managers.
+  const flags = [
+    ...(clusterId === ownId ? [] : [`--cluster-id=${clusterId}`]),
+    ...(wasRequested ? ["--ignore-missing"] : []),
+  ];
   return await runInArchiver(link, ["backup", "delete", name, ...flags], deps.stdio);
 }

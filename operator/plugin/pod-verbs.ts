@@ -94,7 +94,7 @@ function toFailedRun(error: unknown): { exitCode: number; stderr: string } {
 
 const ARCHIVE_FLAGS = STORE_FLAGS.map((flag) => `--${flag}`);
 
-/** Maps the archiver's flags for reaching the managers to the matching flags of `pika backup verify`. */
+/** Maps the archiver's flags for reaching the managers to the matching flags of `pika backup verify` and `delete`. */
 const MANAGER_FLAGS: Readonly<Record<string, string>> = {
   "--managers": "--manager",
   "--secret-file": "--secret-file",
@@ -126,7 +126,9 @@ export async function runInArchiver(
     ARCHIVE_FLAGS.includes(flag) ? [flag, (own[at + 1] ?? "").replaceAll("$$", "$")] : [],
   );
   const managers = own.flatMap((flag, at) => (MANAGER_FLAGS[flag] ? [MANAGER_FLAGS[flag], own[at + 1] ?? ""] : []));
-  const args = [...words, ...location, ...(words[1] === "verify" ? managers : [])];
+  // The managers cannot release another cluster's backup.
+  const isOwnDeletion = words[1] === "delete" && !words.some((word) => word.startsWith("--cluster-id="));
+  const args = [...words, ...location, ...(words[1] === "verify" || isOwnDeletion ? managers : [])];
   const { exitCode, stderr } = await runInPod(link, pod, { args, onLine: (line) => line, stdio });
   stdio.stderr.write(stderr);
   return exitCode;

@@ -89,6 +89,14 @@ test("a restarted manager learns again which backups are held", async () => {
   await expect.poll(listHeld, { timeout: 60_000 }).toMatchObject([{ name: "kept", state: "ready" }]);
   const refused = await cluster.pika("backup", "delete", "kept");
   expect(refused).toMatchObject({ code: 1, stderr: expect.stringContaining("held by a PikaBackup") });
+  const unasked = await cluster.pika("backup", "delete", "kept", "--url", cluster.archiveUrl);
+  expect(unasked).toMatchObject({ code: 1, stderr: expect.stringContaining("so it may be running") });
+});
+
+test("the archive is checked although the manifest names no period", async () => {
+  const check = await waitFor(async () => (await cluster.ask()).backup?.check, { timeoutMs: 60_000 });
+  expect(Math.round((check.deadlineMs - Date.now()) / 86_400_000)).toBe(14);
+  await expect.poll(async () => (await cluster.ask()).backup?.check?.last?.result, { timeout: 60_000 }).toBe("Passed");
 });
 
 test("a restore in place requires a moment that the archive has, and can be repeated from the replaced table's archive", async () => {

@@ -35,6 +35,11 @@ export function leadOf({ timeMs, storedMs = 0 }: TimedLog): number {
   return storedMs < EARLIEST_STORED_MS ? 0 : timeMs - storedMs;
 }
 
+/** Returns the object's upload time, or the time in its key if the upload time is unknown. */
+export function uploadTimeOf(log: TimedLog): number {
+  return log.timeMs - leadOf(log);
+}
+
 /** Whether the object was certainly uploaded by `timeMs`. An upload time in whole seconds is taken as the end of that second. */
 export function isStoredBy({ storedMs = 0 }: TimedLog, timeMs: number): boolean {
   const latestMs = storedMs % RESOLUTION_MS === 0 ? storedMs + RESOLUTION_MS - 1 : storedMs;

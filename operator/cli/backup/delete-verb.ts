@@ -24,6 +24,8 @@ export interface BackupDeletion {
    * it may not have arrived yet.
    */
   readonly wasRequested: boolean;
+  /** Whether the managers, or the manifests of a stopped local cluster, have confirmed that no PikaBackup holds the backup. */
+  readonly isReleased: boolean;
 }
 
 export interface DeleteVerbDeps extends ArchiveDeps, StepDeps {
@@ -39,7 +41,8 @@ interface DeleteFlags extends ArchiveFlags {
 }
 
 const HELP = `
-With --url and without --manager, no cluster is asked, so even a held backup is deleted.`;
+With --url and without --manager, no cluster can say whether the backup is held.
+The command then refuses if that cluster has written to the archive in the last five minutes.`;
 
 export function addDelete(group: Command, deps: DeleteVerbDeps): void {
   const command = group
@@ -58,8 +61,8 @@ export function addDelete(group: Command, deps: DeleteVerbDeps): void {
       if (flags.manager.length > 0 && flags.url === undefined)
         throw new OperatingError("MissingOption", "--manager also needs --url, the cluster's archive");
       const location = await findArchive(flags, deps);
-      const { clusterId, wasRequested } = await askCluster(name, flags, deps);
-      await deps.deleteBackup({ location, name, clusterId, wasRequested: wasRequested || flags.ignoreMissing });
+      const answer = await askCluster(name, flags, deps);
+      await deps.deleteBackup({ location, name, ...answer, wasRequested: answer.wasRequested || flags.ignoreMissing });
     });
 }
 
@@ -67,12 +70,14 @@ async function askCluster(
   name: string,
   flags: DeleteFlags,
   deps: DeleteVerbDeps,
-): Promise<Pick<BackupDeletion, "clusterId" | "wasRequested">> {
+): Promise<Pick<BackupDeletion, "clusterId" | "wasRequested" | "isReleased">> {
   // Do not use --ca-file for the connection to the managers. In this verb, it is the CA of the archive's store.
   const { caFile: _caFile, ...ofCluster } = flags;
-  const withdraw = (cluster?: string) =>
-    withdrawBackup(deps.connectManagers(findManagers(cluster, ofCluster)), name, deps);
-  const unasked = { clusterId: flags.clusterId, wasRequested: false };
+  const withdraw = async (cluster?: string) => {
+    const managers = deps.connectManagers(findManagers(cluster, ofCluster));
+    return { ...(await withdrawBackup(managers, name, deps)), isReleased: true };
+  };
+  const unasked = { clusterId: flags.clusterId, wasRequested: false, isReleased: false };
   if (flags.manager.length > 0) {
     if (flags.clusterId === undefined) return await withdraw();
     throw new OperatingError("InvalidOption", "--manager names the cluster, so remove --cluster-id");
@@ -84,5 +89,7 @@ async function askCluster(
     const remedy = `remove it from the manifests, and run ${local.state.commandFor("apply")} first`;
     throw new OperatingError("NameInUse", `backup ${name} is held by a PikaBackup: ${remedy}`);
   }
-  return local.state.readRecord() === undefined ? { ...unasked, clusterId: local.id } : await withdraw(local.name);
+  if (local.state.readRecord() !== undefined) return await withdraw(local.name);
+  // A cluster without an id has never run, so the backup is another cluster's.
+  return { ...unasked, clusterId: local.id, isReleased: local.id !== undefined };
 }

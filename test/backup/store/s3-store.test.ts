@@ -71,6 +71,14 @@ function describeSettings(): void {
     },
   );
 
+  test("reports the server's time with a listing", async () => {
+    const store = await open();
+    await store.put("a/b", BYTES);
+    const [object] = await Array.fromAsync(store.list(""));
+    expect(store.listedMs).toBeGreaterThan((object?.storedMs ?? Number.NaN) - 2000);
+    expect(store.listedMs).toBeLessThanOrEqual(Date.now());
+  });
+
   test("keeps two archives separate if one prefix starts with the other and has special characters", async () => {
     const [first, second] = [await open({ url: "s3://archive/a b+ü" }), await open({ url: "s3://archive/a b+ü2" })];
     await second.put("a/b", BYTES);
