@@ -6,7 +6,7 @@
 import { type KubeObject, keyOf, namespaceOf, objectKey, type Resource } from "../kube/core/api-object.ts";
 import type { ObjectStore, StoreChange } from "../kube/object-store.ts";
 import { SECRETS, type SecretReader } from "../kube/secret-reader.ts";
-import { CLUSTER_LABEL, secretNames } from "../resources/child-names.ts";
+import { CLUSTER_LABEL, GENERATED_FOR, secretNames } from "../resources/child-names.ts";
 import {
   CLAIMS,
   CONFIG_MAPS,
@@ -46,7 +46,7 @@ const CHILD_KINDS: readonly Resource[] = [
 /** The index of children, pods and claims by the `namespace/name` of their PikaCluster. */
 export const BY_CLUSTER = "cluster";
 /** The index of PikaClusters and PikaTables by the Secrets that they reference. */
-const BY_SECRET = "secret";
+export const BY_SECRET = "secret";
 
 export interface NamespaceCaches {
   readonly clusters: ObjectStore<LiveCluster>;
@@ -106,6 +106,7 @@ const CLUSTER_SECRETS = [
 const TABLE_SECRETS = [
   "spec.passwordSecretRef",
   "spec.users.passwordSecretRef",
+  "status.generatedSecret",
   "status.binding",
   "status.userBindings",
   "spec.restore.clientCertificateSecretRef",
@@ -244,6 +245,11 @@ export class Caches {
       caches.pods.onChange(wakeOwner);
       caches.claims.onChange(wakeOwner);
       for (const store of caches.children.values()) store.onChange(wakeOwner);
+      // Generated passwords are read from the cache of children, which can lag behind the watch of all Secrets.
+      storeOf(caches, SECRETS).onChange(({ key, object }) => {
+        if (object.metadata.annotations?.[GENERATED_FOR] === undefined) return;
+        for (const table of tables.byIndex(BY_SECRET, key)) wakeTable(keyOf(table), false);
+      });
       const { metadata } = caches.secrets;
       metadata.onChange(({ key }) => {
         for (const cluster of clusters.byIndex(BY_SECRET, key)) wakeCluster(keyOf(cluster), metadata.hasSynced);

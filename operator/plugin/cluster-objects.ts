@@ -6,6 +6,7 @@
 import { escapeControls } from "../../node/base/text/escape-controls.ts";
 import type { Finding } from "../../node/meta/api/findings-api.ts";
 import type { SecretKeyRef } from "../api/v1alpha1/passwords.ts";
+import type { PasswordHolder } from "../api/v1alpha1/table/password-ref.ts";
 import type { DeclaredTable } from "../cli/prompt/table-login.ts";
 import { arePodsBlocked } from "../diagnosis/blocked-pods.ts";
 import { makeFinding } from "../diagnosis/finding.ts";
@@ -52,12 +53,9 @@ export interface ClusterObject extends NamedObject {
 }
 
 /** A PikaTable or a PikaBackup. */
-export interface MemberObject extends NamedObject, WithConditions {
-  readonly spec: Omit<DeclaredTable, "name"> & {
-    readonly clusterRef: { readonly name: string };
-    readonly tableName?: string;
-    readonly replicaOf?: object;
-  };
+export interface MemberObject extends NamedObject {
+  readonly spec: Omit<DeclaredTable, "name"> & PasswordHolder["spec"] & { readonly replicaOf?: object };
+  readonly status?: NonNullable<WithConditions["status"] & PasswordHolder["status"]>;
 }
 
 export interface ContainerStatus {

@@ -7,16 +7,23 @@ import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { Finding } from "../../node/meta/api/findings-api.ts";
 import type { Promotion } from "../../node/meta/api/standby-api.ts";
 import { readPasswords, type SecretKeyRef } from "../api/v1alpha1/passwords.ts";
+import { effectivePasswordRef, PASSWORD_UNKNOWN } from "../api/v1alpha1/table/password-ref.ts";
 import type { ClusterDescription, FoundCluster, TableAccess, TableLogin } from "../cli/cluster-finder.ts";
 import type { LogSource } from "../cli/logs/log-source.ts";
-import { ANY_PASSWORD, chooseLogin, chooseTls, type ServedCertificate } from "../cli/prompt/table-login.ts";
+import {
+  ANY_PASSWORD,
+  type ChosenLogin,
+  chooseLogin,
+  chooseTls,
+  type ServedCertificate,
+} from "../cli/prompt/table-login.ts";
 import type { ReportPart } from "../cli/report/report-part.ts";
 import { ManagerClient } from "../manager/api/client.ts";
 import type { HostAndPort } from "../redis/address.ts";
 import { PORTS, secretNames } from "../resources/child-names.ts";
 import { ADMIN_KEY } from "../resources/configuration.ts";
 import type { ClusterLink } from "./cluster-link.ts";
-import { listClusterFindings, type Pod, rankPods, tableNameOf } from "./cluster-objects.ts";
+import { conditionOf, listClusterFindings, type Pod, rankPods, tableNameOf } from "./cluster-objects.ts";
 import { listScopeWords } from "./kube-scope.ts";
 import { readManagerCredential } from "./manager-credential.ts";
 import { PodLogs } from "./pod-logs.ts";
@@ -84,12 +91,34 @@ export class KubernetesCluster implements FoundCluster {
     return listClusterFindings(this.link.object, await this.link.listPods().catch(() => []));
   }
 
-  async openTable(login: TableLogin): Promise<TableAccess> {
+  /**
+   * Resolves a login to its table, its user name and the Secret with its password.
+   * @throws OperatingError `NoSuchTable`, `NoSuchUser`, or `SecretNotFound` if no Secret has the table's password.
+   */
+  async chooseLogin(login: TableLogin): Promise<ChosenLogin> {
     const { link } = this;
-    const [objects, pods] = await inOrder([link.listMembers("pikatables"), link.listPods("node")]);
-    const tables = objects.map((object) => ({ ...object.spec, name: tableNameOf(object) }));
+    const objects = await link.listMembers("pikatables");
+    const tables = objects.map((object) => ({
+      ...object.spec,
+      name: tableNameOf(object),
+      passwordSecretRef: effectivePasswordRef(object),
+    }));
     const adminRef = link.object.spec.auth?.adminSecretRef ?? { name: secretNames.admin(link.name), key: ADMIN_KEY };
     const { table, user, ref } = chooseLogin(login, { tables, adminRef });
+    const chosen = objects.find((object) => tableNameOf(object) === table);
+    if (ref === undefined && chosen && conditionOf(chosen, PASSWORD_UNKNOWN)) {
+      const remedy = `set spec.passwordSecretRef in PikaTable ${chosen.metadata.name}, or pass --admin`;
+      throw new OperatingError(
+        "SecretNotFound",
+        `no Secret is known to have the password of table ${table}: ${remedy}`,
+      );
+    }
+    return { table, user, ref };
+  }
+
+  async openTable(login: TableLogin): Promise<TableAccess> {
+    const { link } = this;
+    const [{ table, user, ref }, pods] = await inOrder([this.chooseLogin(login), link.listPods("node")]);
     const [password, served] = await inOrder([this.#readPassword(ref), this.#readCertificate()]);
     const tls = chooseTls(login, served);
     const { entry, route } = await this.#relayToNodes(pods);

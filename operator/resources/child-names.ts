@@ -49,7 +49,9 @@ export const INPUT_HASH = "pika.io/input-hash";
 export const REVISION_LABEL = "controller-revision-hash";
 /** The revision from which a pod was created. The operator sets this annotation when it changes `REVISION_LABEL`. */
 export const CREATED_REVISION = "pika.io/created-revision";
-/** Annotation on volume claims and StatefulSets: the id of the cluster whose data they hold. */
+/** Annotation on a Secret with a generated password: the UID of the PikaTable for which it was last written. */
+export const GENERATED_FOR = "pika.io/generated-for";
+/** Annotation on volume claims, StatefulSets and generated passwords: the id of the cluster that they belong to. */
 export const CLUSTER_ID = "pika.io/cluster-id";
 /**
  * Annotation on StatefulSets and on etcd's volume claims: the StatefulSet's desired number of pods.

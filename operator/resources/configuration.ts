@@ -9,6 +9,8 @@ import { DEFAULT_REQUESTS, labelsOf, MEMORY_LIMITED, nameOf, secretNames } from 
 import { type ClusterBlueprint, childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
 import { CONFIG_MAPS } from "./kinds.ts";
 
+/** The number of random bytes in a generated password, which is written in hexadecimal. */
+export const PASSWORD_SIZE_BYTES = 16;
 /** Key of the administrator's password in the Secret that the operator makes. */
 export const ADMIN_KEY = "password";
 /** The key that holds the cluster secret. Its value has one line, or two during a rotation. */

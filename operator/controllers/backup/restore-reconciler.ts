@@ -19,8 +19,9 @@ import { SUSPENDED } from "../core/conditions.ts";
 import { blockOnOldCluster, isTooOld } from "../core/old-version.ts";
 import { type Blocker, fail, retry, waitFor } from "../core/task.ts";
 import { describeForbidden } from "../forbidden.ts";
+import { isPasswordUnknown } from "../table/core/plan-password.ts";
 import type { TablePlan } from "../table/core/plan-table.ts";
-import { type TableObservation, tableNameOf } from "../table/core/table-observation.ts";
+import { passwordRefOf, type TableObservation, tableNameOf } from "../table/core/table-observation.ts";
 import { podsOfTable, type TableChildDeps, tableChildCall } from "../table/table-children.ts";
 import { textsOf } from "../tls/certificate-reader.ts";
 import { findPemFault } from "../tls/core/pem-fault.ts";
@@ -72,6 +73,12 @@ class RestoreReconciler {
       await this.removeJob();
       return waitFor(SUSPENDED, `${manager.message}; the restore resumes with it`);
     }
+    // A Job that already runs has the password, and a new one could not log in.
+    if (isPasswordUnknown(this.#observation, known))
+      return waitFor(
+        "SecretNotFound",
+        "spec.restore: the restore needs the table's password: set spec.passwordSecretRef",
+      );
     const isServed = isApplied && known !== undefined && known.slots.withLeader === known.slots.total;
     const fault =
       isServed && spec.restore && this.#deps.runtime.isLeading ? await this.#ensureJob(spec.restore) : undefined;
@@ -111,7 +118,7 @@ class RestoreReconciler {
       objectName: live.metadata.name ?? "",
       tableName: tableNameOf(live),
       clusterId: cluster?.status?.clusterID,
-      password: spec.passwordSecretRef,
+      password: passwordRefOf(this.#observation),
       // Add the proxy variables only if the cluster has no spec.backup.
       // Otherwise the pod already gets them from the backup's pod template.
       proxyVariables: ofCluster.backup ? [] : findProxyVariables(ofCluster),

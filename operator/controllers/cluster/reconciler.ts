@@ -43,6 +43,7 @@ import { pruneChildren, pruneClientCertificate } from "./steps/prune-children.ts
 import { replaceVolumes } from "./steps/replace-volumes.ts";
 import { checkRestart, restartPods, retryStatefulSets, unlabelPods } from "./steps/restarts.ts";
 import { suspendOldVersion } from "./steps/suspend-old-version.ts";
+import { updatePasswordSecrets } from "./steps/update-passwords.ts";
 import { updateRevisions } from "./steps/update-revisions.ts";
 import { writeClusterStatus } from "./steps/write-status.ts";
 
@@ -54,6 +55,7 @@ const STEPS: Step<ClusterContext>[] = [
   // Release the volumes first: any later step can block, and the user may delete the PikaCluster next.
   when(isLeading, [deferErrors([releaseVolumes])]),
   observeAndPlan,
+  when(isLeading, [deferErrors([updatePasswordSecrets])]),
   when(isBlocked, [stop]),
   when(isPlanned, [
     // An old version keeps its pods. Its plan has only certificates, Secrets, disruption budgets and the admin password.

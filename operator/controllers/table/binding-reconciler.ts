@@ -6,16 +6,15 @@
  * - An unchanged Secret is not written.
  */
 
-import { inheritedMetadata } from "../../api/v1alpha1/cluster/inherited-metadata.ts";
 import { OPTIONAL_KEYS } from "../../api/v1alpha1/table/binding.ts";
 import { statusOf } from "../../kube/api-error.ts";
 import type { ChildCall } from "../../kube/child-writer.ts";
 import { controllerUidOf, objectKey } from "../../kube/core/api-object.ts";
 import { SECRETS, type Secret } from "../../kube/secret-reader.ts";
-import { inheritedOf } from "../../resources/inherited-metadata.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import { BY_CLUSTER } from "../caches.ts";
 import { CONFLICT_RETRY_MS, refusalOf } from "../child-applier.ts";
+import { inheritedByCluster } from "../cluster/core/password-metadata.ts";
 import { type Blocker, retry } from "../core/task.ts";
 import { textsOf } from "../tls/certificate-reader.ts";
 import { type Binding, isOrphanOf, listBindings, planBinding, servedCertificateOf } from "./core/plan-binding.ts";
@@ -102,9 +101,7 @@ class BindingReconciler {
     const before = isSpreading ? await this.#read(name) : undefined;
     const facts = { ca: certificate && (textsOf(certificate)["ca.crt"] ?? ""), before: before && textsOf(before) };
     const { object } = planBinding(this.#observation, binding, facts);
-    // Parse only this field, so that an error elsewhere in the cluster's spec does not remove the inherited labels.
-    const spec = this.#observation.cluster?.spec as { readonly inheritedMetadata?: unknown } | undefined;
-    const inherited = inheritedOf({ inheritedMetadata: inheritedMetadata.safeParse(spec?.inheritedMetadata).data });
+    const inherited = inheritedByCluster(this.#observation.cluster);
     const result = await this.#runtime.children.apply(object, { ...this.#call, inherited });
     if (result.kind === "FieldConflict") {
       this.names.delete(name);

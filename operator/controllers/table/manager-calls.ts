@@ -1,5 +1,6 @@
 /** Polls and calls the managers of a PikaTable's cluster. */
 
+import { assert } from "../../../node/base/assert.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { specInForce } from "../../api/v1alpha1/cluster/stored-spec.ts";
 import { keyOf } from "../../kube/core/api-object.ts";
@@ -64,6 +65,11 @@ export async function sendPlan(context: PlannedTable): Promise<Blocker | undefin
   const { known, desired, fallbacks = [] } = context.plan;
   let firstRefusal: Blocker | undefined;
   for (const request of desired ? [desired, ...fallbacks] : []) {
+    const isDeclaredOpen = context.spec.access === "Open";
+    assert(
+      known !== undefined || isDeclaredOpen || request.spec.passwordHashes.length > 0,
+      "no new table is open by omission",
+    );
     const refusal = await callManagers(context, cluster, (port) => port.putTable(tableNameOf(live), request));
     firstRefusal ??= refusal;
     if (refusal) continue;

@@ -957,6 +957,17 @@ spec:
                   type: string
                   description: The address that clients connect to.
                   maxLength: 512
+                generatedSecret:
+                  type: object
+                  description: The Secret with the table's generated password. Present if the table uses it, or once did.
+                  properties:
+                    name:
+                      type: string
+                      description: Name of the Secret. Its key is password.
+                      maxLength: 253
+                    inUse:
+                      type: boolean
+                      description: Whether the table takes its password from this Secret now.
                 binding:
                   type: object
                   description: The connection Secret, once it exists. Service Binding controllers read this field.

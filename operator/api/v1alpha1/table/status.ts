@@ -60,6 +60,13 @@ export const tableStatus = z
       .describe("bytes for people, such as 1.2GiB. It begins with ~ if the table has keyCount Approximate."),
     usageTime: usageTime.optional(),
     address: z.string().max(512).optional().describe("The address that clients connect to."),
+    generatedSecret: z
+      .strictObject({
+        name: z.string().max(253).optional().describe("Name of the Secret. Its key is password."),
+        inUse: z.boolean().optional().describe("Whether the table takes its password from this Secret now."),
+      })
+      .optional()
+      .describe("The Secret with the table's generated password. Present if the table uses it, or once did."),
     binding: z
       .strictObject({ name: z.string().max(253).optional().describe("Name of the Secret.") })
       .optional()

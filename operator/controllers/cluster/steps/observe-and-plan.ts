@@ -1,6 +1,7 @@
 /** Observes a PikaCluster and plans its changes. The only object that this step writes is cert-manager's Certificate. */
 
 import { randomHex, sha256 } from "../../../../node/base/auth/mac.ts";
+import { PASSWORD_SIZE_BYTES } from "../../../resources/configuration.ts";
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
 import { findForbidden, forbiddenOrThrow } from "../../forbidden.ts";
 import { withSavedSets } from "../../replacement/core/claim-templates.ts";
@@ -12,7 +13,6 @@ import { planCluster } from "../core/plan-cluster.ts";
 import { type SettledSpec, settleSpec, settleWithout } from "../core/settle-spec.ts";
 import { findObservedFault, SECRET_FIELDS } from "../core/validate-cluster.ts";
 
-const PASSWORD_SIZE_BYTES = 16;
 const SECRET_SIZE_BYTES = 32;
 
 /**

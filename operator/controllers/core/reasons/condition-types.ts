@@ -448,6 +448,15 @@ const ROWS = {
       Promoting: "False. The message says what the promotion waits for.",
     },
   },
+  PasswordUnknown: {
+    on: "PikaTable",
+    meaning:
+      "Present while the table keeps a password that no Secret is known to have. Its connection Secret is left as it is. It does not affect `Ready`.",
+    reasons: {
+      PasswordUnknown:
+        "`passwordSecretRef` was removed, the table was adopted without it, or its generated Secret was deleted.",
+    },
+  },
   PasswordDoubtful: {
     on: "both",
     meaning: "Present while a password has characters that were probably not intended.",

@@ -86,6 +86,6 @@ function judgeAnnounced(observation: ClusterObservation, spread: NodeSpread): Co
 function judgeExposure({ spec, live, openTables = [] }: ClusterObservation): Condition[] {
   const needsCertificate = spec.tls.clientCertificates && live.status?.tls?.clients?.requiresCertificate;
   if (openTables.length === 0 || needsCertificate) return [];
-  const message = `anybody who reaches the external addresses can read and write the tables without a password (${listSome(openTables)}): set spec.passwordSecretRef in their PikaTables`;
+  const message = `anybody who reaches the external addresses can read and write the tables without a password (${listSome(openTables)}): set spec.passwordSecretRef in their PikaTables, instead of spec.access`;
   return [makeCondition(ACCESS_AT_RISK, true, { reason: "ExposedWithoutPassword", message })];
 }

@@ -52,6 +52,7 @@ function describe({ name, spec }: TableReply): string {
   const fields = [
     `tableName: ${name}`,
     ...listLayoutFields(name, spec),
+    ...(hasPassword ? [] : ["access: Open"]),
     ...(spec.keyCount ? [`keyCount: ${spec.keyCount}`] : []),
     ...(spec.replicas === null ? [] : [`replicas: ${spec.replicas}`]),
     ...(spec.consistency === "Consistent" ? ["consistency: Consistent"] : []),
@@ -60,7 +61,7 @@ function describe({ name, spec }: TableReply): string {
   ];
   return (
     `table ${name} has no PikaTable and still serves ${hasPassword ? "with its old password" : "without a password"}. ` +
-    `To adopt it, create a PikaTable with {${fields.join(", ")}}${hasPassword ? " and a passwordSecretRef" : ""}. ` +
+    `To adopt it, create a PikaTable with {${fields.join(", ")}}. ` +
     "To delete it, also set deletionPolicy: Delete, wait until that PikaTable is Ready, and delete it"
   );
 }

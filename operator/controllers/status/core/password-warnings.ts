@@ -9,14 +9,14 @@ import { secretNames } from "../../../resources/child-names.ts";
 import { ADMIN_KEY } from "../../../resources/configuration.ts";
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
 import { makeCondition } from "../../core/conditions.ts";
-import type { TableObservation } from "../../table/core/table-observation.ts";
+import { passwordRefOf, type TableObservation } from "../../table/core/table-observation.ts";
 
 /** Reports the first doubtful password of the table or its users. */
-export function judgeTablePasswords({ spec, password, userSecrets }: TableObservation): Condition[] {
-  const ref = spec.passwordSecretRef;
-  const own = ref
-    ? judgePassword(`spec.passwordSecretRef: the value of ${ref.key} in Secret ${ref.name}`, password?.[ref.key])
-    : [];
+export function judgeTablePasswords(observation: TableObservation): Condition[] {
+  const { spec, password, userSecrets } = observation;
+  const ref = passwordRefOf(observation);
+  const field = spec.passwordSecretRef ? "spec.passwordSecretRef: " : "";
+  const own = ref ? judgePassword(`${field}the value of ${ref.key} in Secret ${ref.name}`, password?.[ref.key]) : [];
   const ofUsers = (spec.users ?? []).flatMap(({ passwordSecretRef: { name, key } }, index) =>
     judgePassword(
       `spec.users[${index}].passwordSecretRef: the value of ${key} in Secret ${name}`,

@@ -5,14 +5,16 @@ import { servedModeOf } from "../../../api/v1alpha1/cluster/client-tls.ts";
 import { readAcceptedSpec } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import { previousKeyOf, type SecretKeyRef } from "../../../api/v1alpha1/passwords.ts";
 import { bindingEntries } from "../../../api/v1alpha1/table/binding.ts";
+import { generatedPasswordRef, isGeneratedSecretName } from "../../../api/v1alpha1/table/password-ref.ts";
 import type { KubeObject } from "../../../kube/core/api-object.ts";
 import { bindingSecret, type SecretTexts } from "../../../resources/certificates.ts";
 import { labelsOf, listOwnSecrets, PORTS, secretNames } from "../../../resources/child-names.ts";
 import type { PlannedChild } from "../../../resources/cluster-blueprint.ts";
 import type { ClusterSpec } from "../../core/cluster-observation.ts";
 import { type Blocker, fail } from "../../core/task.ts";
+import { connectionSecretOf } from "./plan-password.ts";
 import type { TablePlan } from "./plan-table.ts";
-import { type TableObservation, tableNameOf } from "./table-observation.ts";
+import { passwordRefOf, type TableObservation, tableNameOf } from "./table-observation.ts";
 
 export interface Binding {
   /** The name of the Secret. */
@@ -39,11 +41,11 @@ export function listBindings(observation: TableObservation, plan: TablePlan): Bi
   const table = tableNameOf(live);
   const isSpreading = (plan.known?.behind?.length ?? 0) > 0;
   const own = {
-    name: spec.connectionSecret ?? "",
+    name: connectionSecretOf(observation),
     field: "spec.connectionSecret",
     user: undefined,
     login: table,
-    ref: spec.passwordSecretRef,
+    ref: passwordRefOf(observation),
     passwords: plan.users?.storedTablePasswords,
   };
   const ofUsers = (spec.users ?? []).map(({ name, connectionSecret = "", passwordSecretRef }, index) => ({
@@ -71,14 +73,16 @@ export function listBindings(observation: TableObservation, plan: TablePlan): Bi
 
 /**
  * Returns a function that checks a PikaTable's connection Secret, and returns an error message if either rule is broken:
- * - The password must not be copied from one of the cluster's own credentials.
- * - The Secret must not have the name of one of the cluster's Secrets.
+ * - The password must not be copied from one of the cluster's own credentials, or from another table's generated password.
+ * - The Secret must not have the name of one of the cluster's Secrets, or of a generated password.
  *
  * Without these rules, a user who may edit one PikaTable could gain access to all tables.
  */
 function guardOf({
+  live,
   spec,
   cluster,
+  foreignBindings,
 }: TableObservation): (name: string, ref: SecretKeyRef | undefined) => string | undefined {
   const own = listOwnSecrets(spec.clusterRef.name);
   // Collect the cluster's Secret names from its raw spec, so that they are found even if the spec is invalid.
@@ -98,7 +102,13 @@ function guardOf({
   const admins = specs.flatMap(({ auth }) => auth?.adminSecretRef ?? []);
   const isAdmin = ({ name, key }: SecretKeyRef) =>
     admins.some((admin) => name === admin.name && [admin.key, previousKeyOf(admin.key)].includes(key));
+  const generated = generatedPasswordRef({ metadata: live.metadata, spec }).name;
+  const isForeign = ({ name }: SecretKeyRef) =>
+    (isGeneratedSecretName(name) && name !== generated) || foreignBindings?.has(name);
   return (name, ref) => {
+    if (isGeneratedSecretName(name)) return `${name} is reserved for a generated password; take another name`;
+    if (ref && isForeign(ref))
+      return `it would give away another table's generated password, from Secret ${ref.name}; copy that password into a Secret of its own`;
     if (own.includes(name)) return `${name} is a Secret of the cluster; take another name`;
     if (!ref || !([...own, ...named].includes(ref.name) || isAdmin(ref))) return undefined;
     return `it would give away a value of the cluster's Secret ${ref.name}; use a password of its own`;

@@ -5,6 +5,7 @@ import { dropAbsent } from "../../../../node/base/plain-data.ts";
 import type { TableDeclaration, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { describeReadOnly } from "../../../../node/meta/tables/read-only.ts";
 import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
+import { findStandbyAccessFault } from "../../../api/v1alpha1/table/access.ts";
 import { DEFAULT_CONSISTENT_REPLICAS, modeFieldsOf } from "../../../api/v1alpha1/table/consistency.ts";
 import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../../api/v1alpha1/table/distribution.ts";
 import { hasHeardNodes } from "../../../api/v1alpha1/table/eviction-guard.ts";
@@ -27,7 +28,7 @@ import { findStandbyFault, withStandby } from "../../standby/core/plan-standby.t
 import { findUnplaced } from "../../status/core/balance.ts";
 import { isOwn, planCredentialsOnly, planUsers, readTablePasswords, type UsersPlan } from "./plan-users.ts";
 import { findConflict } from "./successor.ts";
-import { type TableObservation, type TablesView, tableNameOf } from "./table-observation.ts";
+import { awaitsPromotion, knownTableOf, type TableObservation, type TablesView } from "./table-observation.ts";
 
 /** The finalizer that delays a PikaTable's deletion until the operator has deleted its table from the cluster. */
 export const TABLE_FINALIZER = "pika.io/table";
@@ -53,8 +54,7 @@ export interface TablePlan {
 }
 
 export function planTable(observation: TableObservation, hashPassword: (password: string) => string): TablePlan {
-  const { live, manager } = observation;
-  const known = manager.kind === "Leads" ? manager.tables.find(({ name }) => name === tableNameOf(live)) : undefined;
+  const known = knownTableOf(observation);
   const barred = findBar(observation);
   if (barred) return { blocker: barred, desired: undefined, known };
   const users = planUsers(observation, known, hashPassword);
@@ -99,10 +99,10 @@ function holdBack(
   const fault = passwordFault ?? capacityFault;
   if (!fault) return { spec: wanted, fault };
   assert(stored !== undefined, "a table with such a fault is not created");
-  const { passwordHashes, replicas, consistency, replication, minInSyncReplicas } = stored;
+  const { passwordHashes, access, replicas, consistency, replication, minInSyncReplicas } = stored;
   // The four replication fields constrain each other, so all keep their stored values.
   const kept = {
-    ...(passwordFault && { passwordHashes }),
+    ...(passwordFault && { passwordHashes, access }),
     ...(capacityFault && { replicas, consistency, replication, minInSyncReplicas }),
   };
   return { spec: dropAbsent({ ...wanted, ...kept }) as DeclaredSpec, fault };
@@ -143,16 +143,19 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
   }
   const base = requestOf(observation, users.passwordHashes ?? []);
   const ordinary = { ...base.spec, ...users.features, ...restoreMarkOf(observation, known) };
-  const wanted = withStandby(observation, known, asStoredBy(manager.status, ordinary));
+  const wanted = withStandby(observation, known, asStoredBy(manager.status, ordinary, known?.spec));
   const impossible =
     findStandbyFault(observation, known) ??
     judgeLayout(observation, known, wanted) ??
-    findRestoreFault(observation, known);
+    findRestoreFault(observation, known) ??
+    findUnprotectedStandby(observation, known);
   if (impossible) return { blocker: impossible, desired: undefined, known };
   const { spec, fault } = holdBack(observation, wanted, stored);
   const restoreSource = spec.restore && findUnsentSource(observation, known);
   const request = { ...base, spec, ...(restoreSource && { restoreSource }) };
-  if (known && !restoreSource && isApplied(known, request)) {
+  // A request for an old manager lacks `access`, and would look like one that keeps the password.
+  const isOpening = observation.spec.access === "Open" && (known?.spec.passwordHashes.length ?? 0) > 0;
+  if (known && !restoreSource && !isOpening && isApplied(known, request)) {
     if (fault) return { blocker: fault, desired: undefined, known };
     const unplaced = findUnplaced(known, manager.status.moves);
     const { harm, wait } = readinessOf(observation, known);
@@ -180,6 +183,11 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
     return { blocker: fault ?? retry("Applying", message), desired: undefined, known };
   }
   return { blocker: fault ?? retry("Applying", "sending the spec to the managers"), desired: request, known };
+}
+
+function findUnprotectedStandby({ live, spec }: TableObservation, known: TableReply | undefined): Blocker | undefined {
+  const fault = !known && awaitsPromotion(live) ? findStandbyAccessFault(spec) : undefined;
+  return fault === undefined ? undefined : fail("InvalidSpec", `spec.replicaOf: ${fault}`);
 }
 
 /**
@@ -282,6 +290,7 @@ function requestOf(observation: TableObservation, passwordHashes: string[]): Tab
       replicas: spec.replicas ?? defaultReplicasOf(spec),
       clientRouting: spec.clientRouting,
       passwordHashes,
+      ...(spec.access && { access: spec.access }),
       ...modeFieldsOf(spec),
       ...tablePlacementOf(spec),
     },

@@ -16,7 +16,7 @@ import {
 import { canonicalJson } from "../../../kube/core/intent.ts";
 import { type Blocker, fail, waitFor } from "../../core/task.ts";
 import { type HeldQuotaPlan, planHeldQuota } from "./held-quota.ts";
-import type { TableObservation } from "./table-observation.ts";
+import { passwordRefOf, type TableObservation } from "./table-observation.ts";
 
 export interface UsersPlan {
   readonly features: TableFeatures;
@@ -28,23 +28,25 @@ export interface UsersPlan {
   readonly heldQuota: HeldQuotaPlan | undefined;
   /** The passwords by user name. A user is included only once the managers have its current passwords. */
   readonly storedPasswords: ReadonlyMap<string, Passwords>;
-  /** The hashes of the table's own passwords. Undefined while its Secret cannot be used. */
+  /** The hashes of the table's own passwords. Undefined while its Secret cannot be used, and empty without a Secret. */
   readonly passwordHashes: string[] | undefined;
-  /** The passwords from the table's `passwordSecretRef`. Undefined until the managers have stored them. */
+  /** The table's own passwords. Undefined until the managers have stored them, and while they keep others. */
   readonly storedTablePasswords: readonly string[] | undefined;
 }
 
-/** Reads the passwords from the table's `passwordSecretRef`. The list is empty if that field is not set. */
-export function readTablePasswords({ spec, password, unreadable }: TableObservation): {
+/** Reads the table's own passwords from its Secret. The list is empty if it has no such Secret. */
+export function readTablePasswords(observation: TableObservation): {
   readonly passwords: readonly string[];
   readonly fault?: Blocker;
 } {
-  const ref = spec.passwordSecretRef;
+  const { spec, password, unreadable, generatedFault } = observation;
+  const subject = spec.passwordSecretRef ? "spec.passwordSecretRef" : "the generated password";
+  const refuse = (why: Blocker) => ({ passwords: [], fault: { ...why, message: `${subject}: ${why.message}` } });
+  if (generatedFault?.isNeeded) return refuse(generatedFault.blocker);
+  const ref = passwordRefOf(observation);
   if (!ref) return { passwords: [] };
   const { passwords, fault } = readPasswords(ref, () => decodeValues(password));
-  if (!fault) return { passwords };
-  const why = unreadable?.get(ref.name) ?? waitFor(fault.reason, fault.message);
-  return { passwords: [], fault: { ...why, message: `spec.passwordSecretRef: ${why.message}` } };
+  return fault ? refuse(unreadable?.get(ref.name) ?? waitFor(fault.reason, fault.message)) : { passwords };
 }
 
 export function planUsers(
@@ -98,13 +100,16 @@ export function planCredentialsOnly(
   // This fallback exists to revoke access. If the managers store no users for the table, there are none to revoke.
   const wanted = stored.length === 0 ? [] : (features.users ?? []);
   const remaining = stored.filter(({ name }) => wanted.some((user) => user.name === name));
-  const specs = [wanted, remaining].map((users) => ({
-    ...rest,
-    // This fallback may change the table's password, but never removes it. The user may have meant to replace the password with a
-    // setting that was refused, which would leave the table unprotected. A removal can wait, because it revokes no access.
-    ...(passwordHashes?.length && { passwordHashes }),
-    ...(users.length > 0 && { users }),
-  }));
+  const specs = [wanted, remaining].map(
+    (users) =>
+      dropAbsent({
+        ...rest,
+        // This fallback may change the table's password, but never removes it. The user may have meant to replace the password with a
+        // setting that was refused, which would leave the table unprotected. A removal can wait, because it revokes no access.
+        ...(passwordHashes?.length && { passwordHashes, access: undefined }),
+        ...(users.length > 0 && { users }),
+      }) as TableDeclaration["spec"],
+  );
   const distinct = new Map(specs.map((spec) => [canonicalJson(spec), spec]));
   distinct.delete(canonicalJson(known.spec));
   const intent = { owner: known.owner, generation: observation.live.metadata.generation ?? 0 };

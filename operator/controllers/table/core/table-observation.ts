@@ -2,7 +2,9 @@
 
 import type { z } from "zod";
 import type { NodeReply, StatusReply, TableReply } from "../../../../node/meta/api/manager-api.ts";
+import type { SecretKeyRef } from "../../../api/v1alpha1/passwords.ts";
 import type { PikaTable } from "../../../api/v1alpha1/pika-table.ts";
+import { effectivePasswordRef } from "../../../api/v1alpha1/table/password-ref.ts";
 import type { tableStatus } from "../../../api/v1alpha1/table/status.ts";
 import type { KubeObject } from "../../../kube/core/api-object.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
@@ -48,7 +50,14 @@ export interface TableObservation {
   readonly cluster: LiveCluster | undefined;
   /** All PikaTables of the cluster, including this one. */
   readonly siblings: readonly LiveTable[];
+  /** The Secret that `passwordRefOf` names. */
   readonly password: UserSecret;
+  /** Whether the table takes its password from its generated Secret. */
+  readonly isPasswordGenerated?: boolean;
+  /** Why the generated Secret cannot be read or written. `isNeeded` is false if the table was only checked for having one. */
+  readonly generatedFault?: { readonly blocker: Blocker; readonly isNeeded: boolean };
+  /** Those of the spec's password Secrets that are the connection Secret of another PikaTable with a generated password. */
+  readonly foreignBindings?: ReadonlySet<string>;
   /** The Secrets that `spec.users` name, by name. */
   readonly userSecrets?: ReadonlyMap<string, UserSecret>;
   /**
@@ -59,6 +68,16 @@ export interface TableObservation {
   readonly manager: TablesView;
   readonly clusterDomain: string;
   readonly nowMs: number;
+}
+
+/** Returns the managers' record of the table with this PikaTable's name, whoever owns it. */
+export function knownTableOf({ live, manager }: TableObservation): TableReply | undefined {
+  return manager.kind === "Leads" ? manager.tables.find(({ name }) => name === tableNameOf(live)) : undefined;
+}
+
+/** Returns `effectivePasswordRef` by what this reconcile has observed, which the status may not show yet. */
+export function passwordRefOf({ live, spec, isPasswordGenerated = false }: TableObservation): SecretKeyRef | undefined {
+  return effectivePasswordRef({ metadata: live.metadata, spec }, isPasswordGenerated);
 }
 
 /** Whether the PikaTable has `spec.restore`, and its status does not record the restore as completed. */

@@ -27,10 +27,11 @@ import { lastConvertedMs } from "../../status/core/engine-status.ts";
 import { judgeTablePasswords } from "../../status/core/password-warnings.ts";
 import { settleUsage, sizeText, tableUsageOf } from "../../status/core/usage.ts";
 import { judgeOrderedKeys, orderedKeysPartOf } from "./ordered-keys-status.ts";
+import { generatedSecretPartOf } from "./plan-password.ts";
 import type { TablePlan } from "./plan-table.ts";
 import { judgeReadOnly } from "./read-only-status.ts";
 import { CONFLICT_DEADLINE_MS } from "./successor.ts";
-import { dynamicUsersPartOf, quotaPartOf, reportUsers } from "./table-conditions.ts";
+import { dynamicUsersPartOf, quotaPartOf, reportUnknownPassword, reportUsers } from "./table-conditions.ts";
 import type { TableObservation, TableStatus, TablesView } from "./table-observation.ts";
 
 /** The progress deadline of a table whose cluster does not exist. It equals a cluster's default deadline. */
@@ -69,7 +70,12 @@ function reportConditions(observation: TableObservation, plan: TablePlan): Requi
     ...judgeReadOnly(observation, plan),
     ...standbyConditions(observation, plan),
   ];
-  return joinReports([{ conditions }, warningsOfTable(observation, known, health), reportUsers(observation, plan)]);
+  return joinReports([
+    { conditions },
+    warningsOfTable(observation, known, health),
+    reportUsers(observation, plan),
+    reportUnknownPassword(observation, plan),
+  ]);
 }
 
 function describeTable(observation: TableObservation, plan: TablePlan, report: Report): TableStatus {
@@ -94,6 +100,7 @@ function describeTable(observation: TableObservation, plan: TablePlan, report: R
       ? { ...usage.values, size: countMarkOf(spec) + sizeText(usage.values.bytes), usageTime: usage.time }
       : {}),
     ...(cluster ? { address: `${host}:${PORTS.client}` } : {}),
+    ...generatedSecretPartOf(observation),
     ...(plan.binding === undefined ? {} : { binding: { name: plan.binding } }),
     ...(plan.userBindings?.length ? { userBindings: plan.userBindings.map((name) => ({ name })) } : {}),
     ...dynamicUsersPartOf(observation, known),

@@ -7,8 +7,9 @@ import type { StepResult } from "../../step-runner.ts";
 import { clusterKeyOf, type ParsedTable, type PlannedTable, type TableContext } from "../context.ts";
 import { planTable } from "../core/plan-table.ts";
 import type { TableObservation, TableSpec } from "../core/table-observation.ts";
+import { withGeneratedPassword } from "../generated-password.ts";
 import { pollManagers, tableCaller } from "../manager-calls.ts";
-import { readPasswordSecrets } from "../password-secrets.ts";
+import { listForeignBindings, readPasswordSecrets } from "../password-secrets.ts";
 
 /** Asks for another reconcile if the cached poll of the managers predates our last request for this table. */
 export function awaitFreshPoll(context: TableContext): StepResult {
@@ -19,11 +20,14 @@ export function awaitFreshPoll(context: TableContext): StepResult {
 
 export const isPollStale = (context: TableContext): boolean => context.isPollStale === true;
 
-/** Adds `observation` and `plan` to the context. Returns a blocker if RBAC forbids the operator to list PikaClusters. */
+/**
+ * Adds `observation` and `plan` to the context. It first writes a new table's generated password, which the plan needs.
+ * Returns a blocker if RBAC forbids the operator to list PikaClusters.
+ */
 export async function observeAndPlan(context: ParsedTable): Promise<StepResult> {
   const forbidden = findForbiddenClusters(context.caches);
   if (forbidden) return forbidden;
-  const observation = await observeTable(context, context.spec);
+  const observation = await withGeneratedPassword(await observeTable(context, context.spec), context, true);
   Object.assign(context, { ...context, observation, plan: planTable(observation, sha256) } satisfies PlannedTable);
 }
 
@@ -40,6 +44,7 @@ export async function observeTable(context: TableContext, spec: TableSpec): Prom
     cluster,
     siblings,
     ...secrets,
+    foreignBindings: listForeignBindings(live, spec, caches),
     manager,
     clusterDomain: settings.clusterDomain,
     nowMs: clock.wallMs(),

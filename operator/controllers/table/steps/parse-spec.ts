@@ -8,6 +8,7 @@ import type { StepResult } from "../../step-runner.ts";
 import { ensureBindings } from "../binding-reconciler.ts";
 import { clusterKeyOf, type TableContext } from "../context.ts";
 import { planCredentials } from "../core/plan-table.ts";
+import { withGeneratedPassword } from "../generated-password.ts";
 import { sendPlan } from "../manager-calls.ts";
 import { observeTable } from "./observe-and-plan.ts";
 
@@ -15,6 +16,7 @@ const CREDENTIAL_FIELDS = [
   "clusterRef",
   "tableName",
   "passwordSecretRef",
+  "access",
   "users",
   "connectionSecret",
   "connectionSecretOmitsSsl",
@@ -35,7 +37,7 @@ export async function applyCredentials(context: TableContext): Promise<StepResul
   const fields = Object.entries(live.spec ?? {}).filter(([field]) => CREDENTIAL_FIELDS.includes(field));
   const spec = tableSpec.safeParse(Object.fromEntries(fields)).data;
   if (!spec) return;
-  const observation = await observeTable(context, spec);
+  const observation = await withGeneratedPassword(await observeTable(context, spec), context, false);
   const version = observation.cluster?.status?.version;
   if (runtime.isLeading && version !== undefined && !isNewer(version, settings.programVersion)) {
     const plan = planCredentials(observation, sha256);

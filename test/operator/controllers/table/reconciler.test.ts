@@ -40,7 +40,7 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
   clusters.put({ ...cluster, status: { ...cluster.status, epoch: 7 } });
   const created = api.put(PATH, {
     metadata: { namespace: "team", name: "orders", generation: 1, ...metadata },
-    spec: { clusterRef: { name: "demo" }, slots: 4, ...spec },
+    spec: { clusterRef: { name: "demo" }, slots: 4, access: "Open", ...spec },
     ...(status === undefined ? {} : { status }),
   });
   tables.put(created as unknown as LiveTable);
@@ -191,7 +191,14 @@ describe("a table that a manager refuses", () => {
 
 test("quota and user changes each emit one event, and only after the managers have accepted them", async () => {
   const it = scene();
-  const base = { slots: 4, replicas: null, consistency: "Asynchronous", clientRouting: "Forward", passwordHashes: [] };
+  const base = {
+    slots: 4,
+    replicas: null,
+    consistency: "Asynchronous",
+    clientRouting: "Forward",
+    passwordHashes: [],
+    access: "Open",
+  };
   const table = {
     name: "orders",
     owner: it.now()?.metadata.uid,

@@ -195,7 +195,9 @@ test("the FieldsRefused condition lists all refused fields, and they cause a sin
 });
 
 test("a table with users but no password of its own reports AccessAtRisk", () => {
-  expect(conditionOf(see({ users: SPEC.users }), "AccessAtRisk")?.reason).toBe("NoTablePassword");
+  expect(conditionOf(see({ users: SPEC.users, access: "Open" }), "AccessAtRisk")?.reason).toBe("NoTablePassword");
+  const riskOf = (known: TableReply) => conditionOf(see({ users: SPEC.users }, { known }), "AccessAtRisk")?.reason;
+  expect([riskOf(store(see({}))), riskOf(store(see(SPEC)))]).toEqual(["NoTablePassword", undefined]);
 });
 
 test.each([
