@@ -2,6 +2,7 @@
 
 import { randomHex, sha256 } from "../../../node/base/auth/mac.ts";
 import { previousKeyOf } from "../../api/v1alpha1/passwords.ts";
+import { PASSWORD_OF, passwordOwnerOf } from "../../api/v1alpha1/table/delivery.ts";
 import { generatedPasswordRef } from "../../api/v1alpha1/table/password-ref.ts";
 import { isOtherUid, statusOf } from "../../kube/api-error.ts";
 import { withInherited } from "../../kube/core/inherited-keys.ts";
@@ -13,7 +14,7 @@ import { refusalOf } from "../child-applier.ts";
 import { inheritedByCluster, planPasswordMetadata } from "../cluster/core/password-metadata.ts";
 import { type Blocker, retry } from "../core/task.ts";
 import { mayUseGenerated, needsNewPassword, planPassword, wasInUse } from "./core/plan-password.ts";
-import type { TableObservation } from "./core/table-observation.ts";
+import { type TableObservation, tableNameOf } from "./core/table-observation.ts";
 import type { TableChildDeps } from "./table-children.ts";
 
 const FIELD_MANAGER = "pika-operator-reserve";
@@ -81,7 +82,11 @@ async function writeSecret(
   if (!cluster) return CHANGED;
   const { name, key } = generatedPasswordRef({ metadata: live.metadata, spec });
   const scope = { namespace: live.metadata.namespace ?? "", name };
-  const annotations = { [GENERATED_FOR]: live.metadata.uid ?? "", [CLUSTER_ID]: cluster.status?.clusterID ?? "" };
+  const annotations = {
+    [PASSWORD_OF]: passwordOwnerOf(spec.clusterRef.name, tableNameOf(live)),
+    [GENERATED_FOR]: live.metadata.uid ?? "",
+    [CLUSTER_ID]: cluster.status?.clusterID ?? "",
+  };
   const own = { ...scope, labels: labelsOf(spec.clusterRef.name), annotations };
   const empty = { apiVersion: "v1", kind: "Secret", metadata: withInherited(own, inheritedByCluster(cluster)) };
   const options = { fieldManager: FIELD_MANAGER, isForced: false, signal };

@@ -33,8 +33,8 @@ export function reportUsers(observation: TableObservation, { users, known }: Tab
   }
   // While the managers do not report the table, its previous condition says whether it has no stored password.
   const wasOpen = live.status?.conditions?.some(({ type }) => type === ACCESS_AT_RISK);
-  const keepsNone = () => (known ? known.spec.passwordHashes.length === 0 : wasOpen);
-  if (spec.users?.length && (spec.access === "Open" || (!passwordRefOf(observation) && keepsNone()))) {
+  const keepsNone = known ? known.spec.passwordHashes.length === 0 : wasOpen;
+  if (spec.users?.length && (spec.access === "Open" || (!passwordRefOf(observation) && keepsNone))) {
     const remedy = spec.access ? "replace spec.access with spec.passwordSecretRef" : "set spec.passwordSecretRef";
     const message = `the table has users but no password, so anybody can log in as the table with all rights: ${remedy}`;
     conditions.push(makeCondition(ACCESS_AT_RISK, true, { reason: "NoTablePassword", message }));

@@ -58,9 +58,9 @@ test.each([
 test("the condition for an orphaned table lists the spec fields needed to adopt it", () => {
   const describe = (spec: object) =>
     reportOrphans({ ...observe({ nodes: {} }), orphanedTables: [store(spec)] }).conditions[0]?.message;
-  expect(describe(RANGES)).toContain('{tableName: orders, distribution: Range, splitKeys: ["g","n"]}');
-  expect(describe(APPROXIMATE)).toContain("{tableName: orders, slots: 64, keyCount: Approximate}");
-  expect(describe(ORDERED)).toContain("{tableName: orders, slots: 64, orderedKeys: true}");
+  expect(describe(RANGES)).toContain('{tableName: orders, distribution: Range, splitKeys: ["g","n"], access: Open}');
+  expect(describe(APPROXIMATE)).toContain("{tableName: orders, slots: 64, access: Open, keyCount: Approximate}");
+  expect(describe(ORDERED)).toContain("{tableName: orders, slots: 64, orderedKeys: true, access: Open}");
   expect(describe({ ...RANGES, splitKeys: ["g".repeat(200)] })).toContain("status --table orders -o json");
 });
 

@@ -400,7 +400,7 @@ test("a Together table that nearly fills its leader's disk emits one event, and 
     const known = {
       id: 1,
       name: "orders",
-      spec: { slots: 64 },
+      spec: { slots: 64, passwordHashes: [] },
       replicas: 2,
       slots,
       findings: [],
