@@ -516,6 +516,13 @@ const ROWS = {
   },
 
   // The following reasons are about risks and reminders.
+  AccessUndeclared: {
+    severity: "warning",
+    about: "table",
+    manual: "operations/users.md#tables-without-a-password",
+    meaning:
+      "Feature level 8 waits, because nodes in protected mode would then refuse the remote clients of a table that has neither a password nor `access: Open`.",
+  },
   TooManyNodes: {
     severity: "warning",
     about: "cluster",

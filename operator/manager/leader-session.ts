@@ -19,6 +19,7 @@ import type {
 import type { AcceptLossRequest } from "../../node/meta/api/node-steps-api.ts";
 import type { ClusterId, NodeId, TableId } from "../../node/meta/ids.ts";
 import { judgeFitness } from "../../node/meta/reports/fitness.ts";
+import { omitsAccess } from "../../node/meta/tables/table-access.ts";
 import { type ApiReply, answer, fault, faultOf } from "./api/api-reply.ts";
 import { BackupBook } from "./backup/backup-book.ts";
 import { MomentRecorder } from "./backup/moment-recorder.ts";
@@ -66,6 +67,7 @@ import { StandbyBook } from "./standby/standby-book.ts";
 import type { MetadataKeys } from "./store/keys.ts";
 import type { MetadataStore } from "./store/metadata-store.ts";
 import type { StoreMembers } from "./store/store-members.ts";
+import { markProtected } from "./tables/core/protected-tables.ts";
 import { ReadOnlyWatch } from "./tables/core/read-only-watch.ts";
 import { HeldQuotaBook } from "./tables/held-quota-book.ts";
 import { TableLoadBook } from "./tables/table-load-book.ts";
@@ -240,6 +242,7 @@ export class LeaderSession {
       archiverLevel: () => this.backups.archiverLevel,
       managerLevels: deps.managerLevels,
       isHealthy: (state) => this.storeFault === undefined && this.unheard.length === 0 && this.#isWhole(state),
+      loadOf: (node) => this.heartbeats.of(node)?.load,
     });
   }
 
@@ -390,6 +393,7 @@ export class LeaderSession {
 
   async putTable(name: string, request: PutTableRequest): Promise<ApiReply> {
     this.found.noteDeclaration(name);
+    if (!omitsAccess(request.spec)) this.found.noteAccess(name);
     const input = { name, request, nowMs: this.#deps.clock.wallMs(), hashSeed: this.#deps.randomHex(8) };
     const reply = await this.#putDesired((state) => putTable(state, input));
     const id = reply.status === 200 ? findTable(this.#loaded, name)?.table.id : undefined;
@@ -452,7 +456,8 @@ export class LeaderSession {
         const replaced = this.replacer.plan(state, isSettled);
         if (replaced !== state) return replaced;
         const confirmed = isSettled ? this.readOnly.plan(state, clock.wallMs()) : state;
-        const located = this.mover.machines.record(this.backups.plan(this.#level.raise(confirmed, startMs)));
+        const raised = markProtected(this.#level.raise(confirmed, startMs));
+        const located = this.mover.machines.record(this.backups.plan(raised));
         const elected = this.consensus.plan(state, this.restarts.release(state, located), isSettled);
         const led = this.leadership.plan(elected, isSettled);
         const view = this.leadership.viewOf(state);

@@ -162,6 +162,8 @@ const nodeLoadSchema = z.object({
   /** Commands that the node executes, including those forwarded to it. */
   executedPerSecond: z.number().min(0).optional(),
   connectedClients: countSchema,
+  /** The node is in protected mode, and listens on an address that remote clients can reach. */
+  isProtected: z.literal(true).optional(),
   memoryBytes: countSchema,
   /**
    * The node's memory usage and limit. Unlike `memoryBytes`, `usedBytes` excludes mapped files, which the kernel can reclaim.

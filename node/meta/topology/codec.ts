@@ -68,6 +68,7 @@ export const tableFieldsSchema = z.object({
   clientRouting: clientRoutingSchema,
   hashSeed: z.string().regex(/^[0-9a-f]{16}$/, "must be 16 lower-case hex digits"),
   passwordHashes: passwordHashesSchema,
+  isProtected: z.literal(true).optional(),
   minInSyncReplicas: minInSyncSchema.optional(),
   synchrony: z.enum(["joining", "on"]).optional(),
   leaders: z.literal("Together").optional(),

@@ -30,6 +30,7 @@ import { acceptRestoreSpec, markTables } from "../backup/core/marks.ts";
 import { consensusOf } from "../consensus/core/majorities.ts";
 import { confirmDeclaration } from "../recovery/core/stale-declarations.ts";
 import { findStandbyFault, withStandbyShape } from "../standby/core/standby-spec.ts";
+import { protectionOf } from "../tables/core/protected-tables.ts";
 import { findRangeSizeFault } from "../tables/core/range-limits.ts";
 import { declareUsers, findDeclaredFault, findLoginClash, type UsersFault } from "../tables/core/table-users.ts";
 import {
@@ -237,6 +238,7 @@ function fieldsForNodes(state: ClusterState, spec: TableSpec, before?: TopologyT
     consistency: spec.consistency,
     clientRouting: spec.clientRouting,
     passwordHashes: spec.passwordHashes,
+    isProtected: protectionOf(state, spec),
     minInSyncReplicas: spec.minInSyncReplicas || undefined,
     leaders: spec.leaders === "Together" ? spec.leaders : undefined,
     redisVersion: spec.redisVersion,

@@ -43,6 +43,8 @@ export class FoundTopologies {
    * The entry `undefined` stands for the cluster's spec.
    */
   readonly #declared = new Set<string | undefined>();
+  /** Those of the tables in `#declared` that were declared with a password or `access: Open`. */
+  readonly #withAccess = new Set<string>();
 
   constructor(deps: FoundTopologiesDeps) {
     this.#deps = deps;
@@ -51,6 +53,11 @@ export class FoundTopologies {
   /** Records that a table's spec was declared, or the cluster's spec if `table` is undefined. */
   noteDeclaration(table: string | undefined): void {
     this.#declared.add(table);
+  }
+
+  /** Records that a table was declared with a password or `access: Open`. */
+  noteAccess(table: string): void {
+    this.#withAccess.add(table);
   }
 
   /** Whether the topology of this epoch has changes that the metadata lacks. */
@@ -149,6 +156,7 @@ export class FoundTopologies {
         positionOf: (replica) => heartbeats.positionOf(replica),
         keptEpochOf: (node) => heartbeats.of(node)?.keptEpoch ?? 0,
         wasDeclared: (table) => this.#declared.has(table),
+        wasAccessDeclared: (table) => this.#withAccess.has(table),
       });
       tooLarge = isTooLarge(next);
       return tooLarge ? current : next;

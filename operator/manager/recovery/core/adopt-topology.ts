@@ -7,6 +7,7 @@
  *    If another placed table has taken the name, the node's table is added as `<name>-lost-<id>`.
  * 2. Anything that was deleted stays deleted, whether before or after the loss of the metadata.
  * 3. A spec that was declared since this manager's election overrides the node's topology.
+ *    Exception: a spec with neither a password nor `access: Open` keeps the password that the node has.
  * 4. Users created by ACL SETUSER come from the side that changed them last, even if the spec was declared again.
  * 5. A standby is promoted only if one of the two sides has promoted it.
  *
@@ -30,6 +31,7 @@ import type { LeaseRules } from "../../../../node/meta/lease-rules.ts";
 import { MIN_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { MAX_NODES, MAX_TABLES } from "../../../../node/meta/schemas.ts";
 import { splitKeysOf } from "../../../../node/meta/tables/split-keys.ts";
+import { omitsAccess } from "../../../../node/meta/tables/table-access.ts";
 import { listDeclared, listDynamic } from "../../../../node/meta/tables/table-users.ts";
 import { listFormerTables } from "../../../../node/meta/topology/displaced-tables.ts";
 import { commonGaps, type Gap, isInGap } from "../../../../node/meta/topology/gaps.ts";
@@ -56,6 +58,7 @@ import { isAhead } from "../../core/plan.ts";
 import { leaderNodeOf } from "../../core/slot-changes.ts";
 import { introduceLeases } from "../../failover/core/leases.ts";
 import { matchFoundStandby, withFoundStandby } from "../../standby/core/standby-record.ts";
+import { markProtected } from "../../tables/core/protected-tables.ts";
 import { joinUsers } from "../../tables/core/table-users.ts";
 import { leapIfStale, mergeSets } from "./adopt-sets.ts";
 import { type KnownNumbers, riseAboveKnown } from "./numbers.ts";
@@ -67,6 +70,8 @@ export interface AdoptionInput {
   readonly isHeard: (node: NodeId) => boolean;
   /** Whether the table's spec was declared since this manager's election. Pass undefined to ask about the cluster's spec. */
   readonly wasDeclared: (table: string | undefined) => boolean;
+  /** Whether such a declaration of the table had a password or `access: Open`. Defaults to `wasDeclared`. */
+  readonly wasAccessDeclared?: (table: string) => boolean;
   /** Returns the last log position that was reported for a replica. */
   readonly positionOf: Observations["positionOf"];
   /** Returns the epoch of the topology on a node's disk. If this function is absent, 0 is assumed. */
@@ -98,7 +103,7 @@ export function adoptTopology(before: ClusterState, found: Topology, input: Adop
   state = forgetStarts(adoptNodes(state, found, input), found, input);
   state = freeIds(dropDeleted(state, found), found);
   for (const table of listFormerTables(found)) state = adoptTable(state, table, { found, input });
-  state = adoptSettings(state, found, input);
+  state = markProtected(adoptSettings(state, found, input));
   if (found.featureLevel < LEASES_LEVEL && found.assignments.size > 0) state = introduceLeases(state, found.epoch + 1);
   return closeGaps(markStale(state, found, input.wasDeclared), found);
 }
@@ -235,7 +240,7 @@ function addTable(state: ClusterState, table: TopologyTable, { found, input }: F
       table,
       found,
     );
-    tables.set(id, withFoundMarks(withFoundStandby(record, table), table));
+    tables.set(id, withFoundMarks(withFoundStandby(withFoundPassword(record, table, { found, input }), table), table));
   } else tables.set(table.id, foundRecord({ ...table, name: lostNameOf(table) }, found, input));
   const assignments = slots === undefined ? state.assignments : withEntry(state.assignments, table.id, slots);
   return { ...state, tables, assignments };
@@ -265,6 +270,7 @@ function foundRecord(table: TopologyTable, found: Topology, { nowMs }: AdoptionI
   const spec = {
     ...specFieldsOf(table),
     ...replicationOf(table, found),
+    ...accessOf(table, found),
     slots,
     replicas,
     ...ranges,
@@ -308,6 +314,29 @@ function replicationOf(table: TopologyTable, found: Topology): Pick<TableSpec, "
   return isExempt || !hasTransition(found, "synchronousTables") ? {} : { replication: "Asynchronous" };
 }
 
+/** Infers `spec.access`. Returns nothing for a table without a password in a topology that does not mark protected tables yet. */
+function accessOf(table: TopologyTable, found: Topology): Pick<TableSpec, "access"> {
+  if (table.passwordHashes.length > 0 || table.isProtected) return { access: undefined };
+  return hasTransition(found, "declaredAccess") ? { access: "Open" } : {};
+}
+
+/**
+ * Gives a table that was declared again without a password the one that the nodes have.
+ * The restored metadata may be older than that password, or may have lacked the table.
+ */
+function withFoundPassword(own: TableRecord, table: TopologyTable, { found, input }: Finding): TableRecord {
+  const passwordHashes = [...table.passwordHashes];
+  if (passwordHashes.length === 0 || isSameData(passwordHashes, own.spec.passwordHashes)) return own;
+  const isNewer = !omitsAccess(own.spec) && (own.credentialsEpoch ?? 0) > found.epoch;
+  if (isNewer || (input.wasAccessDeclared ?? input.wasDeclared)(own.table.name)) return own;
+  return {
+    ...own,
+    credentialsEpoch: Math.max(own.credentialsEpoch ?? 0, found.epoch),
+    spec: { ...own.spec, passwordHashes, access: undefined },
+    table: { ...own.table, passwordHashes },
+  };
+}
+
 function withFoundUsers(own: TableRecord, table: TopologyTable, found: Topology): TableRecord {
   const dynamic = listDynamic(table.users);
   if ((own.usersEpoch ?? 0) > found.epoch || isSameData(dynamic, listDynamic(own.table.users))) return own;
@@ -346,7 +375,10 @@ function mergeTable(
   const own = stored.table.readOnly ? { ...stored, table: { ...stored.table }, readOnlyConfirmed: undefined } : stored;
   const changedEpoch = Math.max(stored.credentialsEpoch ?? 0, stored.readOnlyConfirmed?.epoch ?? 0);
   const isDeclared = input.wasDeclared(own.table.name) || changedEpoch > found.epoch;
-  const declared = withFoundStandby(isDeclared ? own : withFoundSpec(own, table, found), table);
+  const declared = withFoundStandby(
+    isDeclared ? withFoundPassword(own, table, finding) : withFoundSpec(own, table, found),
+    table,
+  );
   const record = withFoundMarks(withFoundUsers(declared, table, found), table);
   const tables = record === stored ? state.tables : withEntry(state.tables, table.id, record);
   const theirs = found.assignments.get(table.id);
@@ -420,6 +452,7 @@ function withFoundSpec(own: TableRecord, table: TopologyTable, found: Topology):
       ...own.spec,
       ...fields,
       ...replicationOf(table, found),
+      ...accessOf(table, found),
       replicas: isSameReplicas ? own.spec.replicas : replicas,
     },
     table: { ...own.table, ...fields, replicas, users, synchrony: table.synchrony },

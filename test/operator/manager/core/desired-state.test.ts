@@ -120,7 +120,32 @@ describe("desired state", () => {
     const result = put({ spec: tableSpec({ passwordHashes, clientRouting: "Redirect" }) });
     if (!result.ok || !before) throw new Error("must be accepted");
     const after = findTable(result.state, "t");
-    expect(after?.table).toEqual({ ...before.table, passwordHashes, clientRouting: "Redirect" });
+    expect(after?.table).toEqual({
+      ...before.table,
+      passwordHashes,
+      clientRouting: "Redirect",
+      isProtected: undefined,
+    });
+  });
+
+  test("a table keeps its password until a spec says `access: Open`, also under another owner", () => {
+    const passwordHashes = ["a".repeat(64)];
+    const locked = withTable(state, "t", { passwordHashes });
+    expect(withTable(locked, "t")).toBe(locked);
+    const request = { owner: "x", generation: 1, adopt: CLUSTER, spec: tableSpec({ readOnly: true }) };
+    const adopted = putTable(locked, { name: "t", request, nowMs: 0, hashSeed: "f".repeat(16) });
+    expect(adopted.ok && findTable(adopted.state, "t")).toMatchObject({
+      owner: "x",
+      spec: { passwordHashes },
+      table: { passwordHashes, readOnly: true, isProtected: undefined },
+    });
+    const opened = withTable(locked, "t", { access: "Open" });
+    expect(findTable(opened, "t")).toMatchObject({
+      spec: { passwordHashes: [], access: "Open" },
+      table: { passwordHashes: [], isProtected: undefined },
+    });
+    expect(findTable(withTable(opened, "t"), "t")?.table).toMatchObject({ passwordHashes: [], isProtected: true });
+    expect(codeOf(put({ spec: tableSpec({ access: "Open", passwordHashes }) }))).toBe("BadRequest spec.access");
   });
 
   test("a cluster accepts at most MAX_TABLES tables", () => {

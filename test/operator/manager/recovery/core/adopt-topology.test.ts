@@ -163,6 +163,30 @@ describe("adopting a node's newer topology into restored metadata", () => {
     expect(findTable(declared, "old")?.table.passwordHashes).toEqual(PASSWORDS.old);
   });
 
+  test.each([
+    ["had an older password", "old"],
+    ["had no password yet", "bare"],
+    ["lacked the table", "alpha"],
+  ])("a table that is declared again without a password keeps the nodes' one, if the backup %s", (_what, name) => {
+    const copy = plan(put(lose((state) => state).lost, "bare", { access: "Open" }));
+    const found = toTopology(plan(put(elected(copy, 4), name, { passwordHashes: PASSWORDS.new })), []);
+    const restored = elected(copy, 5);
+    const kept = adopt(put(restored, name), found, { wasDeclared: () => true, wasAccessDeclared: () => false });
+    expect(findTable(kept, name)?.spec.passwordHashes).toEqual(PASSWORDS.new);
+    expect(findTable(kept, name)?.table.passwordHashes).toEqual(PASSWORDS.new);
+    expect(findTable(kept, name)?.table.isProtected).toBeUndefined();
+    expect(findTable(adopt(restored, found), name)?.spec.access).toBeUndefined();
+    const opened = adopt(put(restored, name, { access: "Open" }), found, { wasDeclared: () => true });
+    expect(findTable(opened, name)?.table.passwordHashes).toEqual([]);
+  });
+
+  test("recovers whether a table without a password was declared open", () => {
+    const { found, restored } = lose((state) => put(put(state, "old", { access: "Open" }), "bare"));
+    const state = adopt(restored, found);
+    expect(findTable(state, "old")?.spec).toMatchObject({ access: "Open", passwordHashes: [] });
+    expect(["old", "bare"].map((name) => findTable(state, name)?.table.isProtected)).toEqual([undefined, true]);
+  });
+
   test("keeps replicas that were placed after the restore if they have data", () => {
     const { lost, found, restored } = lose((state) => put(state, "old", { replicas: 2 }));
     const placed = plan(put(restored, "old", { replicas: 2 }));
