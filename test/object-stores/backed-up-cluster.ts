@@ -109,7 +109,10 @@ export class BackedUpCluster {
 
   /** Restores `orders` into a new table with `spec.restore`, and returns that table's contents. */
   async restore(table: string, restore: object): Promise<Contents> {
-    const tables = { ...this.#settings.tables, [table]: { slots: 2, restore: { table: "orders", ...restore } } };
+    const tables = {
+      ...this.#settings.tables,
+      [table]: { slots: 2, access: "Open", restore: { table: "orders", ...restore } },
+    };
     await this.apply({ tables }, ["--wait"]);
     return await this.read(table);
   }

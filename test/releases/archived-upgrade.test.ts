@@ -97,7 +97,12 @@ async function restartArchiver(program: string): Promise<void> {
 }
 
 function writeSpareManifest(): string {
-  return spare.writeManifest(spare.manifestOf({ nodes: { replicas: 1 }, featureLevel: spareLevel }, spareTables));
+  // Only the current program knows `access`, and needs it for a new restored table.
+  const access = spare.program === PIKA ? "Open" : undefined;
+  const tables = Object.fromEntries(
+    Object.entries(spareTables).map(([name, spec]) => [name, "restore" in spec ? { ...spec, access } : spec]),
+  );
+  return spare.writeManifest(spare.manifestOf({ nodes: { replicas: 1 }, featureLevel: spareLevel }, tables));
 }
 
 async function restartSpare(program: string): Promise<void> {

@@ -9,7 +9,7 @@ import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { change, unorderedKeys } from "./opened-release.ts";
 import { unpackSet } from "./release-set.ts";
 import { levelOf, releasePath } from "./releases.ts";
-import { linkSource, STANDBY_CLUSTER, STANDBY_MANIFEST } from "./sample-standby.ts";
+import { linkSource, STANDBY_CLUSTER, standbyManifest } from "./sample-standby.ts";
 import { readTable } from "./table-contents.ts";
 
 async function check(release: string): Promise<void> {
@@ -21,7 +21,7 @@ async function check(release: string): Promise<void> {
   const latest = tables["orders latest"] ?? [];
   expect(unorderedKeys(left.tables.default)).toEqual(unorderedKeys(tables["orders first"]));
   onTestFinished(await linkSource(source));
-  expect(await cluster.up(cluster.write("standby.yaml", STANDBY_MANIFEST))).toMatchObject({ code: 0 });
+  expect(await cluster.up(cluster.write("standby.yaml", standbyManifest()))).toMatchObject({ code: 0 });
 
   const redis = cluster.client(0);
   const level = levelOf(release);

@@ -13,7 +13,7 @@ import type { CommandResult } from "../support/processes/program.ts";
 import { packSet, type ReleaseContents } from "./release-set.ts";
 import { writeBufferedHash } from "./sample-level-five.ts";
 import { writeFirstPart, writeSecondPart } from "./sample-parts.ts";
-import { linkSource, STANDBY_CLUSTER, STANDBY_MANIFEST } from "./sample-standby.ts";
+import { linkSource, STANDBY_CLUSTER, standbyManifest } from "./sample-standby.ts";
 import { type KeyContents, readLibraries, readTable } from "./table-contents.ts";
 
 const NODE_COUNT = 3;
@@ -49,7 +49,7 @@ async function makeStandby(source: LocalClusterProcess, level: number, file: str
   cluster.program = source.program;
   const unlink = await linkSource(fileURLToPath(source.archiveUrl));
   try {
-    const path = cluster.write("standby.yaml", STANDBY_MANIFEST);
+    const path = cluster.write("standby.yaml", standbyManifest(level >= 8 ? "Open" : undefined));
     check(await cluster.up(path));
     check(await cluster.apply(path, ["--wait"]));
     const redis = new Redis({ port: cluster.clientPort(0), host: "127.0.0.1" });

@@ -13,7 +13,8 @@ const LOCK_FILE = `${SOURCE_LINK}.lock`;
 
 export const STANDBY_CLUSTER = "spare";
 
-export const STANDBY_MANIFEST = `apiVersion: pika.io/v1alpha1
+/** A new standby needs `access` from feature level 8 on, and older programs refuse that field. */
+export const standbyManifest = (access?: "Open") => `apiVersion: pika.io/v1alpha1
 kind: PikaCluster
 metadata: {name: ${STANDBY_CLUSTER}}
 spec: {nodes: {replicas: 1}}
@@ -21,7 +22,7 @@ spec: {nodes: {replicas: 1}}
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata: {name: default}
-spec: {clusterRef: {name: ${STANDBY_CLUSTER}}, replicas: 1, replicaOf: {url: "file://${SOURCE_LINK}", table: orders}}
+spec: {clusterRef: {name: ${STANDBY_CLUSTER}}, replicas: 1, ${access ? `access: ${access}, ` : ""}replicaOf: {url: "file://${SOURCE_LINK}", table: orders}}
 `;
 
 /** Points the standby's symlink at the archive, and returns a function that removes it. Waits while another run uses the link. */

@@ -64,7 +64,7 @@ function writeManifest({ cluster, store, proxies }: Setup): string {
     default: { slots: 16, replicas: 3 },
     app: { slots: 8, replicas: 2, redisVersion: "7.4", replication: "Asynchronous" },
     ledger: { slots: 4, consistency: "Consistent" },
-    standby: { replicaOf: { ...archive(proxies[REPLICATOR]), table: "app" } },
+    standby: { access: "Open", replicaOf: { ...archive(proxies[REPLICATOR]), table: "app" } },
   };
   return cluster.write("soak.yaml", cluster.manifestOf(spec, tables));
 }

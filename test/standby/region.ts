@@ -81,7 +81,8 @@ export class Region {
     const { nodeCount, archive, config, detectionSeconds = 30 } = this.#shape;
     // Use a long detection time, so that a busy machine causes no failover. A killed process is still detected immediately.
     const spec = { nodes: { replicas: nodeCount, config }, manager: { replicas: 1 }, failover: { detectionSeconds } };
-    const manifest = this.cluster.manifestOf({ ...spec, backup: archive }, Object.fromEntries(this.tables));
+    const tables = Object.fromEntries([...this.tables].map(([name, table]) => [name, { access: "Open", ...table }]));
+    const manifest = this.cluster.manifestOf({ ...spec, backup: archive }, tables);
     return this.cluster.write("cluster.yaml", manifest);
   }
 }

@@ -14,6 +14,7 @@ import type { ManagerAccess } from "../cluster-flags.ts";
 import type { LocalPlan } from "../local/plan.ts";
 import { managerUrls } from "../local/processes.ts";
 import type { StateDirectory } from "../local/state-directory.ts";
+import { checkNewTables } from "../local/table-access.ts";
 import { specOfTable } from "../local/tables.ts";
 import { formatCount } from "../output.ts";
 import { declareLocalStandby } from "../standby/standby-declaration.ts";
@@ -58,7 +59,7 @@ const LEAVING_WAIT_MS = 3000;
 
 /**
  * Prints the plan of the recreation, and deletes the table if the safety checks pass. Errors of the managers are passed on.
- * @throws OperatingError `InvalidOption`, `NotRestorable` or `Unfit` if a check fails. The table is then unchanged.
+ * @throws OperatingError `InvalidOption`, `InvalidManifest`, `NotRestorable` or `Unfit` if a check fails. The table is then unchanged.
  */
 export async function deleteForRestore(recreation: Recreation, deps: RecreateDeps): Promise<void> {
   const { name, plan, state } = recreation;
@@ -102,6 +103,7 @@ async function checkSource({ name, plan, state }: Recreation, deps: RecreateDeps
   const refuse = (problem: string): OperatingError =>
     new OperatingError("InvalidOption", `--recreate ${name}: ${problem}`);
   if (table === undefined) throw refuse("the manifests have no such table");
+  checkNewTables([table]);
   const restore = table.standby ? asRestore(name, table.standby) : table.restore;
   if (restore === undefined || (table.standby ?? restore.time ?? restore.backup) === undefined)
     throw refuse(

@@ -28,6 +28,7 @@ import { findMembers, reconcileDrains, type ScalingDeps, shrink } from "./scalin
 import type { ClusterRecord } from "./state-directory.ts";
 import { awaitHandOver, awaitSuccessors } from "./successor-wait.ts";
 import type { ProcessSpec, Supervisor } from "./supervisor.ts";
+import { findCreationFault } from "./table-access.ts";
 import {
   hasEvictionPolicy,
   hashPasswords,
@@ -100,7 +101,7 @@ export class LocalCluster {
     readonly generation: number;
     readonly onProgress: (progress: Progress) => void;
     readonly signal: AbortSignal;
-  }): Promise<StatusReply & Waiting> {
+  }): Promise<StatusReply & Waiting & { readonly keptPasswords: readonly string[] }> {
     const { plan, onProgress, signal } = options;
     const longestMs = longestApplyMs(plan.tables.length);
     const deadlines = new ApplyDeadlines(this.#deps.clock, { signal, onProgress, longestMs });
@@ -129,7 +130,11 @@ export class LocalCluster {
     // If a table can evict keys, wait until the nodes have reported to the manager before sending the table specs.
     // A manager whose metadata was restored from a backup may lack a table, or have an old quota, until then.
     // A spec sent that early would override the newer state that the nodes have.
-    if (plan.tables.some(hasEvictionPolicy)) await this.#untilStatus(deadlines, plan, hasHeardNodes);
+    // The same wait applies before a table is refused for being new.
+    const needsReports = plan.tables.some(
+      (table) => hasEvictionPolicy(table) || findCreationFault(table) !== undefined,
+    );
+    if (needsReports) await this.#untilStatus(deadlines, plan, hasHeardNodes);
     const first = await this.#tables.put(deadlines, { tables: plan.tables, owner, generation });
     if (limit) await putCluster();
     const { unpromoted } = first;
@@ -141,7 +146,8 @@ export class LocalCluster {
     const { holds } = tables.length > 0 ? await this.#tables.put(deadlines, { tables, owner, generation }) : first;
     if (await this.#awaitModeChanges(deadlines, plan)) status = await this.#untilReady(deadlines, plan, tableCount);
     status = (await this.#changeClientChecks(deadlines, plan)) ?? status;
-    return { ...status, holds, unpromoted };
+    const keptPasswords = await deadlines.untilAccepted(() => this.#tables.listKeptPasswords(plan.tables));
+    return { ...status, holds, unpromoted, keptPasswords };
   }
 
   /**

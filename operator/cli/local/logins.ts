@@ -11,7 +11,7 @@ import { secretValue } from "../../api/v1alpha1/secret.ts";
 import { convertFeatures, type TableFeatures } from "../../api/v1alpha1/table/features.ts";
 
 export interface LocalPasswords {
-  /** Empty if there is no password. */
+  /** Empty if the manifests have no password. */
   readonly password: string;
   /** The old password, which is still accepted during a password rotation. */
   readonly previousPassword?: string;

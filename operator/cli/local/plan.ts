@@ -66,6 +66,7 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf>, KeyLayo
   readonly consistency?: "Consistent";
   readonly replication?: "Synchronous" | "Asynchronous";
   readonly clientRouting: ClientRouting;
+  readonly access?: "Open";
   readonly connectionSecret?: string;
   readonly connectionSecretOmitsSsl?: true;
   readonly restore?: LocalRestore;
@@ -356,6 +357,7 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
       replicas,
       clientRouting,
       ...passwords,
+      ...(spec.access && { access: spec.access }),
       ...features,
       ...(connectionSecret ? { connectionSecret } : {}),
       ...(spec.connectionSecretOmitsSsl && { connectionSecretOmitsSsl: true }),

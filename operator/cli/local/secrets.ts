@@ -36,11 +36,12 @@ export async function writeCertificate(plan: LocalPlan, state: StateDirectory, n
 /**
  * Writes each connection Secret as a directory of files. Call it only after the nodes have applied the plan's passwords and TLS
  * mode, so that the written credentials work.
+ * @param cluster.keptPasswords the tables whose password the plan lacks. Their files stay as they are.
  */
 export function writeBindings(
   { host, tables, nodes, tls }: LocalPlan,
   state: StateDirectory,
-  featureLevel: number,
+  { featureLevel, keptPasswords = [] }: { readonly featureLevel: number; readonly keptPasswords?: readonly string[] },
 ): void {
   const caFile = join(state.tlsDirectory, "ca.crt");
   const acceptsPlain = tls?.mode === "preferred";
@@ -50,7 +51,7 @@ export function writeBindings(
     [table, ...(table.logins ?? [])].map((login) => ({ ...login, omitsSsl: table.connectionSecretOmitsSsl })),
   );
   for (const { name, password, connectionSecret, omitsSsl } of logins) {
-    if (connectionSecret === undefined) continue;
+    if (connectionSecret === undefined || (password === "" && keptPasswords.includes(name))) continue;
     writeFiles(
       state,
       join(state.bindingsDirectory, connectionSecret),

@@ -56,6 +56,8 @@ const clusterRecord = z.object({
   moves: z.object({ text: z.string(), obstacle: z.string().optional() }).optional(),
   /** One message for each table whose new quota could evict most of its data, and so waits for the user's confirmation. */
   heldQuotas: z.array(z.string()).optional(),
+  /** The tables that keep a password which the manifests no longer have. */
+  keptPasswords: z.array(z.string()).optional(),
   /** The names of the PikaBackups in the manifests. */
   heldBackups: z.array(z.string()).optional(),
   /** The tables that were still being restored, and so refused clients, when the cluster became ready. */

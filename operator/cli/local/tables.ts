@@ -15,6 +15,7 @@ import type { ApplyDeadlines } from "./apply-deadlines.ts";
 import { applyHold, type QuotaHolds } from "./held-quotas.ts";
 import type { LocalTable } from "./plan.ts";
 import type { ScalingDeps } from "./scaling.ts";
+import { checkNewTables, isAccessOmitted } from "./table-access.ts";
 
 export type KnownTable = SizedTable &
   Pick<
@@ -73,6 +74,7 @@ export class LocalTables {
 
   async put(deadlines: ApplyDeadlines, { tables, owner, generation }: TableIntent): Promise<Waiting> {
     const { known: before, holds } = await deadlines.untilAccepted(() => this.#readTables(tables));
+    checkNewTables(tables.filter(({ name }) => !before.has(name)));
     const changed = tables
       .map((table) => {
         const { name, restoreSource } = table;
@@ -103,6 +105,15 @@ export class LocalTables {
     deadlines.begin();
     const unpromoted = tables.filter((one) => waitsForPromotion(one, before.get(one.name))).map(({ name }) => name);
     return { holds, unpromoted };
+  }
+
+  /** Returns the names of the tables that have a password only because the manager has kept it. */
+  async listKeptPasswords(tables: readonly LocalTable[]): Promise<string[]> {
+    const omitted = new Set(tables.filter(isAccessOmitted).map(({ name }) => name));
+    const known = omitted.size > 0 ? await this.#deps.manager.tables() : [];
+    return known
+      .filter(({ name, spec }) => omitted.has(name) && spec.passwordHashes.length > 0)
+      .map(({ name }) => name);
   }
 
   /**
@@ -148,6 +159,7 @@ export function specOfTable(table: LocalTable, hashPassword: (password: string) 
     replicas,
     clientRouting,
     passwordHashes,
+    ...(table.access && { access: table.access }),
     ...modeFieldsOf(table),
     ...tablePlacementOf(table),
     ...table.features,

@@ -33,6 +33,7 @@ import { askConverting, askReadiness } from "./readiness.ts";
 import { writeBindings, writeCertificate } from "./secrets.ts";
 import { type ClusterRecord, StateDirectory } from "./state-directory.ts";
 import { type Launch, type ProcessSpec, Supervisor } from "./supervisor.ts";
+import { checkNewTables, describeKeptPassword } from "./table-access.ts";
 
 export interface UpOptions {
   readonly files: readonly string[];
@@ -88,6 +89,7 @@ export async function runUp(options: UpOptions, deps: UpDeps): Promise<void> {
   const plan = planFiles(files, options, deps.nodeOptions);
   const state = new StateDirectory(options.dataDir, plan.cluster);
   refuseRunning(state.readRecord(), state);
+  if (findLocalClusterId(state.path) === undefined) checkNewTables(plan.tables);
   await refuseBusyPorts(plan, options.portBase);
   state.prepare();
   state.writeManifest(files);
@@ -148,6 +150,7 @@ class UpRun {
   #moves: ClusterRecord["moves"];
   #holds: QuotaHolds = new Map();
   #unpromoted: readonly string[] = [];
+  #keptPasswords: readonly string[] = [];
   /** The most recent exit of each process, by process name. */
   readonly #exits = new Map<string, { readonly name: string; readonly how: string; readonly at: string }>();
   #progressReportedMs = 0;
@@ -301,6 +304,7 @@ class UpRun {
       });
       signal.throwIfAborted();
       this.#holds = status.holds;
+      this.#keptPasswords = status.keptPasswords;
       // The id of a new cluster is known only after its first apply. Add it to the managers' command lines, so that a restarted
       // manager can rebuild lost metadata. This does not restart the running managers.
       this.#clusterId = status.clusterId;
@@ -310,7 +314,7 @@ class UpRun {
       await this.#standbys.reconcile().catch(() => undefined);
       signal.throwIfAborted();
       this.#unpromoted = status.unpromoted;
-      writeBindings(plan, this.#state, status.featureLevel);
+      writeBindings(plan, this.#state, status);
       output.status("");
       for (const note of listNotes(status.findings)) output.line(`note: ${note}`);
       for (const line of describeReady(plan, this.#state, this.#currentRecord())) output.line(line);
@@ -450,6 +454,7 @@ class UpRun {
       isConverting: this.#isConverting || undefined,
       moves: this.#moves,
       heldQuotas: describeHolds(this.#holds),
+      keptPasswords: [...this.#keptPasswords],
       heldBackups: plan.backup?.held.map(({ name }) => name),
       restoring: [...this.#restoring],
       standbys: this.#standbys.records,
@@ -468,7 +473,7 @@ export function describeWaiting(fault: string): string {
 export function describeReady(
   plan: LocalPlan,
   state: StateDirectory,
-  { standbys = [] }: Pick<ClusterRecord, "standbys"> = {},
+  { standbys = [], keptPasswords = [] }: Pick<ClusterRecord, "standbys" | "keptPasswords"> = {},
 ): string[] {
   const addresses = plan.nodes.map(({ clientPort }) => hostPort(plan.host, clientPort));
   const first = plan.nodes[0]?.clientPort ?? 0;
@@ -484,17 +489,19 @@ export function describeReady(
     const slots = standbys.find((one) => one.name === name)?.slots ?? (table.standby ? "its source's" : table.slots);
     const declared = declaredModeOf(table);
     const mode = declared === "Synchronous" ? "" : `, ${declared.toLowerCase()}`;
-    lines.push(`  table ${name}: ${slots} slots × ${replicas}${mode}   ${client}${describeLogin(table)}`);
-    lines.push(...describeBinding(connectionSecret, "    "));
+    const hasKept = keptPasswords.includes(name);
+    lines.push(`  table ${name}: ${slots} slots × ${replicas}${mode}   ${client}${describeLogin(table, hasKept)}`);
+    lines.push(...describeBinding(connectionSecret, "    ").map((line) => (hasKept ? `${line} (not updated)` : line)));
     for (const login of table.logins ?? []) {
       lines.push(`    user ${login.name}   ${client}${describeLogin(login)}`);
       lines.push(...describeBinding(login.connectionSecret, "      "));
     }
   }
-  return [...lines, ...standbys.flatMap((standby) => standby.lines)];
+  const notes = keptPasswords.map((name) => `note: ${describeKeptPassword(name)}`);
+  return [...lines, ...standbys.flatMap((standby) => standby.lines), ...notes];
 }
 
-function describeLogin({ name, password }: LocalLogin): string {
-  if (password !== "") return ` --user ${name} --pass …`;
+function describeLogin({ name, password }: LocalLogin, hasKeptPassword = false): string {
+  if (password !== "" || hasKeptPassword) return ` --user ${name} --pass …`;
   return name === "default" ? "" : `, then SELECT ${name}`;
 }

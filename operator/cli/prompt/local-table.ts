@@ -11,11 +11,12 @@ import { DEFAULT_HOST } from "../local/host.ts";
 import { planPasswords } from "../local/logins.ts";
 import { readFiles } from "../local/manifest-files.ts";
 import type { StateDirectory } from "../local/state-directory.ts";
+import { describeKeptPassword } from "../local/table-access.ts";
 import { ANY_PASSWORD, chooseLogin, chooseTls } from "./table-login.ts";
 
 /**
  * Returns the address and login for a table of a local cluster.
- * @throws OperatingError if the cluster is not running, or if the table or user does not exist.
+ * @throws OperatingError if the cluster is not running, if the table or user does not exist, or if the manifests lack the password.
  */
 export function openLocalTable(state: StateDirectory, login: TableLogin): TableAccess {
   const record = state.readRecord();
@@ -31,6 +32,8 @@ export function openLocalTable(state: StateDirectory, login: TableLogin): TableA
   if (!spec) throw new OperatingError("InvalidManifest", manifest.problems.map(formatProblem).join("\n"));
   const tables = manifest.tables.map(({ object }) => ({ ...object.spec, name: nameOfTable(object) }));
   const { table, user, ref } = chooseLogin(login, { tables, adminRef: spec.auth?.adminSecretRef });
+  if (ref === undefined && record.keptPasswords?.includes(table))
+    throw new OperatingError("InvalidManifest", describeKeptPassword(table));
   const planned = planPasswords(ref, manifest);
   if (typeof planned === "string") throw new OperatingError("InvalidManifest", planned);
   const read = (name: string) => {

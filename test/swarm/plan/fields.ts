@@ -172,6 +172,7 @@ export const TABLE_FIELDS: readonly Field[] = [
   },
   { path: "orderedKeys", share: 0.4, edits: 2, draw: oneOf(true, true, false) },
   { path: "passwordSecretRef", share: 0.6, draw: password },
+  { path: "access", share: 0.5, draw: (_, { spec }) => (spec.passwordSecretRef === undefined ? "Open" : undefined) },
   { path: "connectionSecret", share: 0.3, draw: (dice, { name }) => `${name}-${dice.pick(["a", "b"])}` },
   { path: "connectionSecretOmitsSsl", share: 0.2, draw: oneOf(true, false) },
   {

@@ -2,6 +2,7 @@
  * The specs of a cluster and its tables, with functions that edit them, render their manifests and derive their settings. Pure.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { pikaCluster } from "../../../operator/api/v1alpha1/pika-cluster.ts";
 import { nameOfTable, pikaTable } from "../../../operator/api/v1alpha1/pika-table.ts";
 import { declaredModeOf } from "../../../operator/api/v1alpha1/table/consistency.ts";
@@ -99,7 +100,14 @@ export function applyEdit(setup: Setup, edit: Edit | undefined): Setup {
   const { table, path, value } = edit;
   const isRival = (field: string, setting: unknown) => field in RIVAL_MODES && RIVAL_MODES[field] === setting;
   const kept = Object.entries(specOf(setup, table)).filter((entry) => !(isRival(path, value) && isRival(...entry)));
-  return withSpec(setup, table, withField(Object.fromEntries(kept), path, value));
+  const spec = withField(Object.fromEntries(kept), path, value);
+  // Only `access: Open` removes a password, and the two exclude each other.
+  const isPassword = path === "passwordSecretRef" && !isDeepStrictEqual(spec, specOf(setup, table));
+  return withSpec(
+    setup,
+    table,
+    isPassword ? withField(spec, "access", value === undefined ? "Open" : undefined) : spec,
+  );
 }
 
 function resource(kind: string, name: string, spec: Spec): object {
@@ -110,11 +118,17 @@ export function secret(name: string, stringData: Readonly<Record<string, string>
   return { apiVersion: "v1", kind: "Secret", metadata: { name }, stringData };
 }
 
+/** Declares a restored table or a standby open if it has no password, because `pika up` would refuse to create it. */
+function withRequiredAccess(spec: Spec): Spec {
+  const isFilled = spec.restore !== undefined || spec.replicaOf !== undefined;
+  return isFilled && spec.passwordSecretRef === undefined ? { ...spec, access: "Open" } : spec;
+}
+
 /** Renders the manifests for `pika up` and `pika apply`. @param others extra documents to append. */
 export function renderManifests({ cluster, tables }: Setup, others: readonly object[] = []): string {
   const documents = [
     resource("PikaCluster", CLUSTER, cluster),
-    ...Object.entries(tables).map(([name, spec]) => resource("PikaTable", name, spec)),
+    ...Object.entries(tables).map(([name, spec]) => resource("PikaTable", name, withRequiredAccess(spec))),
     secret(PASSWORDS.name, Object.fromEntries(PASSWORDS.keys.map((key) => [key, key]))),
     ...others,
   ];

@@ -334,6 +334,23 @@ describe("LocalCluster", () => {
     expect(await putsWith({ ...has, name: "others" })).toEqual(put);
   });
 
+  test("reports a password that the manager keeps, and removes it only for access: Open", async () => {
+    const ways = { consistency: "Asynchronous", clientRouting: "Forward" } as const;
+    const spec = { ...ways, slots: 4, replicas: 1, passwordHashes: ["hash of pw"] };
+    const has = { ...SIZE, name: "orders", owner: "local/demo", generation: 1, spec };
+    const sent: unknown[] = [];
+    const manager = { tables: async () => [has], putTable: async (_: string, request: unknown) => sent.push(request) };
+    const applyWith = (fields: Partial<LocalTable>) => {
+      const tables = plan.tables.map((each) => ({ ...each, password: "", ...fields }));
+      const { applied, clock } = setUp(manager, new VirtualClock(), tables);
+      return run(clock, applied);
+    };
+    expect((await applyWith({})).keptPasswords).toEqual(["orders"]);
+    expect(sent).toEqual([]);
+    expect((await applyWith({ access: "Open" })).keptPasswords).toEqual([]);
+    expect(sent).toMatchObject([{ spec: { access: "Open", passwordHashes: [] } }]);
+  });
+
   test.each([
     [3, 1],
     [100, 16],
