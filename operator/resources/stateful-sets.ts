@@ -6,6 +6,7 @@
  *   So a template change restarts nothing by itself, and a recreated pod keeps its old revision.
  */
 
+import { hasTransition } from "../../node/base/transitions.ts";
 import { engineFlagsOf } from "../api/v1alpha1/cluster/storage-engines.ts";
 import { DEFAULT_ETCD_SIZE } from "../api/v1alpha1/pika-cluster.ts";
 import { nanosOf } from "../kube/core/quantity.ts";
@@ -109,6 +110,14 @@ function stopFlags(blueprint: ClusterBlueprint): Readonly<Record<string, number>
   return isShort ? { "stop-warming-seconds": 0 } : {};
 }
 
+/**
+ * Every client of a pod is remote, and the operator gives new tables a password itself.
+ * So protected mode could only lock out the clients of a table that was open in an earlier release.
+ */
+function protectionFlags({ version }: ClusterBlueprint): Readonly<Record<string, string>> {
+  return hasTransition({ version }, "declaredAccess") ? { "protected-mode": "false" } : {};
+}
+
 /** Builds the StatefulSet of a zone's nodes. `zone` is "" in a cluster without zones. */
 export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetChoice): PlannedChild {
   const { name, spec } = blueprint;
@@ -131,6 +140,7 @@ export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetCh
     ...engineFlagsOf(blueprint.engine),
     "tcp-keepalive": KEEPALIVE_SECONDS,
     ...stopFlags(blueprint),
+    ...protectionFlags(blueprint),
     ...blueprint.nodeFlags,
   };
   const template = podTemplate(blueprint, {

@@ -90,6 +90,12 @@ describe("the objects of a cluster", () => {
     expect(textAt(30)).not.toContain("stop-warming-seconds");
   });
 
+  test("nodes run without protected mode, and those of 0.7.0 keep their arguments", () => {
+    const textAt = (version: string) => render(childrenOf(blueprintOf({}, { version })));
+    expect(textAt("0.8.0")).toMatch(/--protected-mode\s+- "false"/);
+    expect(textAt("0.7.0")).not.toContain("protected-mode");
+  });
+
   test("etcd members get no proxy variables, because their peer traffic would use the proxy", () => {
     const env = ["HTTPS_PROXY", "http_proxy", "no_proxy", "GOGC"].map((name) => ({ name, value: "1" }));
     const text = render(childrenOf(blueprintOf({ etcd: { managed: { podTemplate: { env } } } })));

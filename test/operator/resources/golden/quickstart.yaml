@@ -828,6 +828,8 @@ spec:
             - https://demo-manager-0.demo-manager.team.svc.cluster.local:9230,https://demo-manager-1.demo-manager.team.svc.cluster.local:9230,https://demo-manager-2.demo-manager.team.svc.cluster.local:9230
             - --tcp-keepalive
             - "60"
+            - --protected-mode
+            - "false"
           env:
             - name: POD_NAME
               valueFrom:

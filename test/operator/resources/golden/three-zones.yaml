@@ -553,6 +553,8 @@ spec:
             - a
             - --tcp-keepalive
             - "60"
+            - --protected-mode
+            - "false"
             - --cache-bytes
             - 64Mi
           env:
@@ -742,6 +744,8 @@ spec:
             - b
             - --tcp-keepalive
             - "60"
+            - --protected-mode
+            - "false"
             - --cache-bytes
             - 64Mi
           env:
