@@ -1,14 +1,14 @@
 /**
  * Builds the text of INFO. It fills Redis's fields (info-fields.ts) with figures from the node's components,
  * and the data plane adds its own lines. The figures describe the node.
- * The version, mode, modules and quota are those of the requesting connection's table.
+ * The version, mode, modules, quota and error names are those of the requesting connection's table.
  */
 
 import { arch, machine, release, type as systemName, totalmem } from "node:os";
 import type { Clock } from "../../base/clock.ts";
 import type { Calls } from "../../calls/calls.ts";
 import type { TableView } from "../../calls/tables.ts";
-import type { NodeId } from "../../meta/ids.ts";
+import type { NodeId, TableId } from "../../meta/ids.ts";
 import { describeModule } from "../commands/named-modules.ts";
 import { modeOf, versionOf } from "../commands/redis-version.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
@@ -96,6 +96,8 @@ interface InfoCaller {
   readonly replication: (lines: InfoLines) => InfoLines;
   /** Whether the connection's user has `readFrom: Local`. */
   readonly readsLocally?: boolean | undefined;
+  /** The administrator sees the errors of all tables. */
+  readonly isAdmin?: boolean;
 }
 
 export class InfoText {
@@ -107,13 +109,15 @@ export class InfoText {
     this.#startedMs = sources.clock.monotonicMs();
   }
 
-  async write(asked: readonly string[], { table, countKeys, replication, readsLocally }: InfoCaller): Promise<string> {
+  async write(asked: readonly string[], caller: InfoCaller): Promise<string> {
+    const { table, countKeys, replication, readsLocally, isAdmin } = caller;
     const parts: string[] = [];
     // `key_counts_exact` describes the counts in the same reply, so both sections must use one answer of the slots.
     let counts: TableCounts | undefined;
     for (const section of wantedSections(asked)) {
       if (section === "keyspace" || (section === "stats" && table.isApproximate)) counts ??= await countKeys();
       let lines = section === "keyspace" ? keyspace(counts?.databases ?? [], table) : this.lines(section, table);
+      if (section === "errorstats" && isAdmin) lines = this.#errors("all");
       if (section === "server" && readsLocally) lines = { ...lines, user_read_from: "local" };
       if (section === "stats" && counts?.isConfirmedExact) lines = { ...lines, key_counts_exact: 1 };
       parts.push(sectionText(section, section === "replication" ? replication(lines) : lines, table));
@@ -205,7 +209,7 @@ export class InfoText {
       case "commandstats":
         return this.#commands();
       case "errorstats":
-        return this.#errors();
+        return this.#errors(table.id);
       case "latencystats":
         return this.#latencies();
       default:
@@ -293,8 +297,8 @@ export class InfoText {
     };
   }
 
-  #errors(): InfoLines {
-    const { errors } = this.#sources.statistics;
+  #errors(of: TableId | "all"): InfoLines {
+    const errors = this.#sources.statistics.errors.list(of);
     return Object.fromEntries([...errors].map(([name, count]) => [`errorstat_${name}`, `count=${count}`]));
   }
 

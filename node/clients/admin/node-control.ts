@@ -50,6 +50,7 @@ export function createNodeControl(session: ClientSession, deps: NodeControlDeps)
       info.write(sections, {
         table: session.access.table,
         readsLocally: session.access.user?.readsLocally,
+        isAdmin: session.access.isAdmin,
         countKeys: () => countKeys(session, deps),
         replication: (lines) => ({ ...readdressFollowers(session, lines), ...replicaLines(session) }),
       }),

@@ -9,7 +9,6 @@
 import type { Argv } from "../../base/argv.ts";
 import type { Clock } from "../../base/clock.ts";
 import { findDurationBucket } from "../../base/durations.ts";
-import { SharedLimit } from "../../base/shared-limit.ts";
 import { CommandCounts } from "../../calls/command-counts.ts";
 import { NO_TABLE } from "../../calls/tables.ts";
 import type { TableId } from "../../meta/ids.ts";
@@ -18,6 +17,7 @@ import type { Client } from "../client.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
 import type { QueuedCommand } from "../state/exec-reply.ts";
 import type { ReplyWatcher } from "../state/reply-queue.ts";
+import { ErrorCounts } from "./error-counts.ts";
 import { reasonOfError } from "./error-reasons.ts";
 import { EventLoopUse } from "./event-loop-use.ts";
 import { LatencyEvents } from "./latency-events.ts";
@@ -29,11 +29,6 @@ const RATE_WEIGHT = 0.25;
 
 /** The maximum length of an error's name, which is its first word. All of Redis's error names are shorter. */
 const ERROR_NAME_BYTES = 32;
-/**
- * The limit on distinct error names in `errors`. The node uses about twenty, but scripts can invent more.
- * The tables share this limit, and a name counts against the table in which it first occurred.
- */
-const MAX_ERROR_NAMES = 128;
 
 /** Errors which mean that no slot accepted the command. They count as rejected calls, whichever node produced them. */
 const REJECTIONS: ReadonlySet<string> = new Set(["CLUSTERDOWN", "NOREPLICAS", "OOM", "TRYAGAIN"]);
@@ -66,8 +61,7 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   writeCount = 0;
   commandCount = 0;
   errorCount = 0;
-  /** Error replies by their first word. */
-  readonly errors = new Map<string, number>();
+  readonly errors = new ErrorCounts();
   connectionCount = 0;
   rejectedConnections = 0;
   protocolErrors = 0;
@@ -86,7 +80,6 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   onError: (reply: Buffer, client: Client, plan: CommandPlan | undefined) => void = () => {};
   readonly #clock: Clock;
   readonly #slowLog: SlowLog;
-  readonly #errorNames = new SharedLimit(MAX_ERROR_NAMES);
   #batchMs: number | undefined;
   readonly #endBatch = () => {
     this.#batchMs = undefined;
@@ -146,9 +139,8 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
   countErrorText(text: string, client: Client): string {
     this.errorCount++;
     const name = /^[A-Z0-9_-]+/i.exec(text)?.[0] ?? "ERR";
-    const count = this.errors.get(name);
     const { table } = client.session.access;
-    if (count !== undefined || this.#errorNames.take(table.id)) this.errors.set(name, (count ?? 0) + 1);
+    this.errors.add(table.id, name);
     const reason = reasonOfError(name, text);
     table.counts.addError(reason);
     this.totals.addError(reason);
@@ -216,10 +208,11 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     this.#slowLog.add(client, { ...command, table }, elapsedMs);
   }
 
-  /** Drops the slow log entries and latency events of deleted tables. */
+  /** Drops the slow log entries, latency events and error counts of deleted tables. */
   keepTables(exists: (table: TableId) => boolean): void {
     this.#slowLog.keepTables(exists);
     this.latencyEvents.keepTables(exists);
+    this.errors.keepTables(exists);
   }
 
   /** Samples memory and event-loop use, and updates the per-second rates. Call it once a second. */
@@ -241,8 +234,7 @@ export class Statistics implements ReplyWatcher<AwaitedCommand> {
     this.writeCount = 0;
     this.commandCount = 0;
     this.errorCount = 0;
-    this.errors.clear();
-    this.#errorNames.clear();
+    this.errors.keepTables(() => false);
     this.connectionCount = 0;
     this.rejectedConnections = 0;
     this.protocolErrors = 0;
