@@ -49,7 +49,6 @@ RUN set -eu; \
     find node_modules -path '*/prebuilds/*' -prune ! -name linux-$cpu -exec rm -r {} +; \
     cp -R node_modules /image/app/
 
-# Behind a port mapping no client connects from loopback, so protected mode would refuse every client.
 FROM base
 COPY --from=build /image/ /
 ENV PATH=/usr/local/bin:/usr/bin:/bin \
@@ -57,8 +56,7 @@ ENV PATH=/usr/local/bin:/usr/bin:/bin \
     MALLOC_ARENA_MAX=2 \
     MALLOC_MMAP_THRESHOLD_=131072 \
     MALLOC_TRIM_THRESHOLD_=131072 \
-    UV_THREADPOOL_SIZE=32 \
-    PIKA_PROTECTED_MODE=false
+    UV_THREADPOOL_SIZE=32
 WORKDIR /
 USER 65532:65532
 ENTRYPOINT ["/usr/local/bin/node", "--max-semi-space-size=16", "--no-parallel-scavenge", "--no-parallel-compaction", "--concurrent-marking-max-worker-num=1", "--no-parallel-pointer-update", "--no-concurrent-array-buffer-sweeping", "/app/bin/pika-start.js"]

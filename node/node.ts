@@ -57,7 +57,7 @@ import {
   StandaloneTopology,
   wholeSetAside,
 } from "./standalone/standalone.ts";
-import { PasswordedTopology, protectNewData, startsProtected } from "./standalone/standalone-access.ts";
+import { logExposure, PasswordedTopology, protectNewData } from "./standalone/standalone-access.ts";
 import { StoredUsers } from "./standalone/stored-users.ts";
 import { SyncedReplies } from "./standalone/synced-replies.ts";
 import { HttpThread } from "./status/http-thread.ts";
@@ -203,10 +203,9 @@ class PikaNode implements RunningNode {
   async #serveAlone(directory: DataDirectory, plane: DataPlane, topology: TopologySource): Promise<void> {
     const { passwordFile, protectedMode, tlsDir, tlsMode } = this.#options;
     if (tlsDir !== "" && tlsMode === "disabled") this.#log.warn({}, "--tls-dir is not used until --tls-mode is set");
-    const hasPassword = passwordFile !== "";
-    const isProtected = startsProtected(directory, { hasPassword }, this.#log) && protectedMode;
+    logExposure(this.#options, this.#log);
     let source = topology;
-    if (hasPassword) {
+    if (passwordFile !== "") {
       const passworded = new PasswordedTopology(topology, passwordFile, { clock: this.#clock, log: this.#log });
       await this.#run(passworded);
       source = passworded;
@@ -220,7 +219,7 @@ class PikaNode implements RunningNode {
     await this.#run(new SyncedReplies({ clock: this.#clock, self, plane, topology: own }));
     const calls = this.#createCalls(plane, source, self);
     await this.#run(calls);
-    const server = this.#createServer({ plane, source, calls, isProtected });
+    const server = this.#createServer({ plane, source, calls, isProtected: protectedMode });
     if (users) server.useUserStore(users.store);
     await this.#run(server);
   }

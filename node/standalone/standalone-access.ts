@@ -1,8 +1,6 @@
 /**
  * Access control for a standalone node. Its optional passwords are in a file, which is polled for changes.
  * Without a password, protected mode accepts only local connections, as in Redis.
- * Protected mode applies only to data directories with the marker file `protected`. Directories from older releases lack it and
- * stay open, so that their remote clients keep working. The node logs a warning then.
  */
 
 import { existsSync, readFileSync } from "node:fs";
@@ -14,37 +12,34 @@ import { FollowedFile } from "../base/files/followed-file.ts";
 import { replaceFile } from "../base/files/whole-file.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
+import { isLoopback } from "../base/network/host-port.ts";
 import { decodeText } from "../base/text/encoding.ts";
+import { PROTECTED_REMEDY } from "../clients/connection/protected-mode.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
 import type { Topology } from "../meta/topology/topology.ts";
-
-const MARK = "protected";
+import type { NodeOptions } from "../options/node-options.ts";
 
 /**
- * Writes the marker file that turns on protected mode, if the directory has no database yet.
- * Call it before creating the database. Otherwise a crash in between would leave a database that is open to everyone.
+ * Writes the marker file `protected` into a directory that has no database yet.
+ * Earlier releases turn protected mode off without it, so a rollback would open the node.
  */
 export function protectNewData(directory: DataDirectory): void {
   if (existsSync(directory.databasePath)) return;
   const text = "connections from other machines need a password, or --protected-mode false\n";
-  replaceFile(join(directory.path, MARK), text);
+  replaceFile(join(directory.path, "protected"), text);
 }
 
-/** Whether protected mode is on at the start. */
-export function startsProtected(
-  directory: DataDirectory,
-  options: { readonly hasPassword: boolean },
-  log: Logger,
-): boolean {
-  if (existsSync(join(directory.path, MARK))) return true;
-  if (!options.hasPassword) {
+/** Logs who can use a node that has no password, if it listens beyond loopback. */
+export function logExposure(options: Pick<NodeOptions, "host" | "passwordFile" | "protectedMode">, log: Logger): void {
+  if (options.passwordFile !== "" || isLoopback(options.host)) return;
+  if (options.protectedMode) log.info({}, `protected mode accepts only local clients: ${PROTECTED_REMEDY}`);
+  else {
     log.warn(
       {},
       "anybody who reaches this node can use it: give it a password by --password-file, or listen on --host 127.0.0.1",
     );
   }
-  return false;
 }
 
 /** Wraps a topology source, and gives the table `default` the passwords from a file, one per line. */

@@ -18,6 +18,11 @@ export function isWildcard(host: string): boolean {
   return /^[0.:]*$/.test(bareHost(host));
 }
 
+/** Whether a host, or the address of a socket, is a loopback address or `localhost`. */
+export function isLoopback(host: string | undefined): boolean {
+  return /^(localhost|::1|(::ffff:)?127(\.\d+){3})$/i.test(bareHost(host ?? ""));
+}
+
 /** One end of a connection. A socket that listens on `::` reports IPv4 clients as `::ffff:a.b.c.d`; they are shown as IPv4. */
 export function socketAddress(address: string | undefined, port: number | undefined): string {
   return hostPort(address?.replace(/^::ffff:(?=\d+\.)/, "") ?? "?", port ?? 0);

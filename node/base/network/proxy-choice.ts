@@ -7,6 +7,7 @@
 
 import { BlockList, isIP } from "node:net";
 import { OperatingError } from "../errors.ts";
+import { isLoopback } from "./host-port.ts";
 
 const PROXY_VARIABLES = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"] as const;
 
@@ -58,10 +59,6 @@ function checkProxy(url: string, where: string): string {
   if (parsed && /^https?:$/.test(parsed.protocol)) return url;
   const text = `${where}: ${parsed ? `${parsed.protocol}// proxies are` : "a value that is not a URL is"} not supported; use http:// or https://`;
   throw new OperatingError("InvalidOption", text);
-}
-
-function isLoopback(host: string): boolean {
-  return host === "localhost" || host === "::1" || (isIP(host) === 4 && host.startsWith("127."));
 }
 
 function excepts(rule: string, { host, port }: { readonly host: string; readonly port: string }): boolean {

@@ -12,7 +12,8 @@ import { type Clock, every, type Timer } from "../../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../base/errors.ts";
 import type { Service } from "../../base/lifecycle.ts";
 import type { Logger } from "../../base/log.ts";
-import { hostPort } from "../../base/network/host-port.ts";
+import { hostPort, isLoopback } from "../../base/network/host-port.ts";
+import { createChainCheck } from "../../base/tls/credentials.ts";
 import { errorReply } from "../../calls/replies/refusals.ts";
 import type { TableView } from "../../calls/tables.ts";
 import type { ClientList } from "../admin/client-list.ts";
@@ -23,7 +24,7 @@ import type { ClientTls } from "./client-tls.ts";
 import { Connection, type ConnectionDeps } from "./connection.ts";
 import { ExternalPort } from "./external-port.ts";
 import { ADMIN_CONNECTIONS, LoginDoor, MAX_WAITING } from "./login-door.ts";
-import { isLoopback, PROTECTED_HINT, PROTECTED_TEXT } from "./protected-mode.ts";
+import { PROTECTED_HINT, PROTECTED_TEXT } from "./protected-mode.ts";
 import { REFUSED_MS, type TableConnections, TOO_MANY_CLIENTS } from "./table-connections.ts";
 import { MAX_SURPLUS, TlsGate } from "./tls-gate.ts";
 
@@ -90,8 +91,8 @@ export class Listener implements Service {
   readonly #external: ExternalPort;
   #hasLoggedProtection = false;
   readonly #connections = new Set<Connection>();
-  /** The connections that use TLS. */
-  readonly #secure = new Set<Connection>();
+  /** The connections that use TLS, each with its client's certificates if the port asks for them. */
+  readonly #secure = new Map<Connection, string | undefined>();
   readonly #door: LoginDoor;
   readonly #gate: TlsGate;
   #timer: Timer | undefined;
@@ -119,6 +120,7 @@ export class Listener implements Service {
       onPassed: (socket, hasPlace, fault) => this.#admit(socket, hasPlace, fault),
     });
     tls.onRequired = () => this.#drainPlain();
+    tls.onClientCasChange = (ca) => this.#closeUntrusted(ca);
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
     this.#external = new ExternalPort(
       { host: address.host, backlog: BACKLOG },
@@ -249,6 +251,14 @@ export class Listener implements Service {
     return this.#deps.tls.mode === "required" && !socket.encrypted;
   }
 
+  /** Closes the connections whose certificate none of the CAs in `ca` has issued. */
+  #closeUntrusted(ca: string): void {
+    const isTrusted = createChainCheck(ca);
+    for (const [connection, chain] of [...this.#secure]) {
+      if (!isTrusted(chain ?? "")) connection.close("the CA of its certificate is no longer trusted");
+    }
+  }
+
   /** Closes the plaintext connections when TLS becomes required. Their pending commands are answered first. */
   #drainPlain(): void {
     const { clock } = this.#deps;
@@ -279,11 +289,11 @@ export class Listener implements Service {
   #open(socket: ClientSocket, table?: TableView): void {
     const { clients, settings, services } = this.#deps;
     if (settings.keepAliveMs > 0) socket.setKeepAlive(true, settings.keepAliveMs);
-    const session = new ClientSession(clients.nextId(), services);
+    const session = new ClientSession(clients.nextId(), services, !isLoopback(socket.remoteAddress));
     session.isExternal = this.#external.has(socket);
     const connection = new Connection(socket, session, { ...this.#deps.connection, onClosed: this.#forget });
     this.#connections.add(connection);
-    if (socket.encrypted) this.#secure.add(connection);
+    if (socket.encrypted) this.#secure.set(connection, socket.certificateChain);
     clients.add(connection);
     this.#deps.tableConnections.add(connection);
     if (table !== undefined) session.access.seat.moveTo(table);

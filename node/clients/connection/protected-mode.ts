@@ -13,10 +13,16 @@ export const PROTECTED_TEXT =
   "option. 4) Setup a an authentication password for the default user. NOTE: You only need to do one of the above " +
   "things in order for the server to start accepting connections from the outside.";
 
-export const PROTECTED_HINT =
-  "refused a remote client in protected mode: start the node with --password-file, or with --protected-mode false";
+export const PROTECTED_REMEDY =
+  "give the node a password with --password-file (PIKA_PASSWORD_FILE), " +
+  "or let everybody in with --protected-mode false (PIKA_PROTECTED_MODE=false)";
 
-/** @param address The socket's `remoteAddress`. */
-export function isLoopback(address: string | undefined): boolean {
-  return address === "::1" || /^(::ffff:)?127\./.test(address ?? "");
+export const PROTECTED_HINT = `refused a remote client in protected mode: ${PROTECTED_REMEDY}`;
+
+/** The error for a remote client of a cluster's table that has neither a password nor `access: Open`. */
+export function remoteRefusalText(table: string): string {
+  return (
+    `DENIED table '${table}' has no password, so protected mode admits only clients on loopback: ` +
+    "give the table a password, or declare 'access: Open', or start the node with --protected-mode false"
+  );
 }

@@ -27,7 +27,7 @@ export const PROGRAM_LAYOUT = {
   /** The folder with the output of `make build` (bin/, console/ and package.json) and the production node_modules. */
   program: "/app",
   entrypoint: ENTRYPOINT,
-  /** bin/pika explains the MALLOC and UV variables, and the Dockerfile explains PIKA_PROTECTED_MODE. */
+  /** bin/pika explains the MALLOC and UV variables. */
   environment: [
     "PATH=/usr/local/bin:/usr/bin:/bin",
     "NODE_ENV=production",
@@ -35,7 +35,6 @@ export const PROGRAM_LAYOUT = {
     "MALLOC_MMAP_THRESHOLD_=131072",
     "MALLOC_TRIM_THRESHOLD_=131072",
     "UV_THREADPOOL_SIZE=32",
-    "PIKA_PROTECTED_MODE=false",
   ],
 } as const;
 

@@ -3,11 +3,11 @@
 import { once } from "node:events";
 import { rm, writeFile } from "node:fs/promises";
 import { type AddressInfo, createServer } from "node:net";
-import { networkInterfaces } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, expect, test } from "vitest";
+import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { silentLogger } from "../../../node/base/log.ts";
 import type { RunningNode } from "../../../node/node.ts";
+import { PROGRAM_LAYOUT } from "../../kube/images/layout.ts";
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { freePort } from "../../support/free-port.ts";
 import {
@@ -17,16 +17,13 @@ import {
   SECRET,
   waitForLeader,
 } from "../../support/managers/managers.ts";
+import { canConnectFromElsewhere, elsewhere } from "../../support/network/other-address.ts";
 import { createWholeNode } from "../../support/nodes/whole-node.ts";
-import { canRun } from "../../support/not-run.ts";
+import { ProcessCluster } from "../../support/processes/process-cluster.ts";
 import { makeFolder } from "../../support/temporary-folder.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
-const elsewhere = Object.values(networkInterfaces())
-  .flat()
-  .find((found) => found?.family === "IPv4" && !found.internal)?.address;
-const lacks = elsewhere === undefined ? "no network interface beside loopback" : "";
-const isRunnable = canRun("connections to a node from another address than loopback", lacks);
+const isRunnable = canConnectFromElsewhere();
 
 let directory: string;
 let node: RunningNode | undefined;
@@ -86,17 +83,36 @@ test.runIf(isRunnable).each(["port", "httpPort"])(
   },
 );
 
-test.runIf(isRunnable)(
-  "a data directory from an older release starts without protected mode, and the node logs a warning",
-  async () => {
-    await start({});
-    await node?.stop();
-    await rm(join(directory, "data", "protected"));
-    await start({});
-    expect(await ask(elsewhere, "PING")).toBe("+PONG\r\n");
-    expect(warnings.join("\n")).toContain("--password-file");
-  },
-);
+test.runIf(isRunnable)("protected mode holds for a data directory of 0.1.0, and the log has the remedy", async () => {
+  await start({});
+  await node?.stop();
+  await rm(join(directory, "data", "protected"));
+  await start({});
+  expect(await ask(elsewhere, "PING")).toMatch(/^-DENIED /);
+  expect(warnings.join("\n")).toMatch(/--password-file.*PIKA_PROTECTED_MODE=false/);
+});
+
+test.runIf(isRunnable)("protected mode holds with the environment of the container image", async () => {
+  const cluster = new ProcessCluster();
+  onTestFinished(() => cluster.remove());
+  const variables = PROGRAM_LAYOUT.environment.map((line) => line.split("="));
+  const environment = Object.fromEntries(variables.filter(([name]) => name !== "PATH"));
+  const { port } = await cluster.startAlone({ environment, flags: ["--host", "0.0.0.0"] });
+  const client = new RespClient(port, { host: elsewhere ?? "" });
+  await client.send("PING\r\n").expect("-DENIED Redis is running in protected mode");
+});
+
+test("a changed password file closes the connections whose password it no longer has", async () => {
+  const passwordFile = join(directory, "password");
+  await writeFile(passwordFile, "first\nsecond\n");
+  const { clientPort } = await start({ passwordFile, host: "127.0.0.1" });
+  const [first, second] = [await RespClient.connect(clientPort), await RespClient.connect(clientPort)];
+  expect([await first.call("AUTH first"), await second.call("AUTH second")]).toEqual(["OK", "OK"]);
+  await writeFile(passwordFile, "second\n");
+  await first.closed();
+  expect(await second.call("PING")).toBe("PONG");
+  second.close();
+});
 
 test.runIf(isRunnable)("--password-file lets remote clients log in, and is reloaded when it changes", async () => {
   const passwordFile = join(directory, "password");
