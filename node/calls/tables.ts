@@ -1,10 +1,8 @@
 /**
  * The tables of the newest topology as connections see them. Each table has one object, which lives as long as the process
  * and is updated in place, so that a connection finds its table's settings without a lookup.
- * Passwords are compared as SHA-256 in constant time.
  */
 
-import { createHash, timingSafeEqual } from "node:crypto";
 import { PermissionsCache } from "../meta/acl/permissions.ts";
 import type { TableId } from "../meta/ids.ts";
 import { hashLayout, layoutOf, type SlotLayout } from "../meta/slot.ts";
@@ -41,6 +39,8 @@ export class TableView {
   /** Statistics of the commands that the table's clients have sent to this node. */
   readonly counts = new CommandCounts();
   passwordHashes: readonly string[] = [];
+  /** Whether a client from another machine needs a password to enter, although the table itself has none. */
+  refusesRemoteClients = false;
   /**
    * Whether the table answers MOVED instead of forwarding commands. Always false for a Range table, because cluster clients
    * cannot compute its slots from a key's hash.
@@ -183,9 +183,20 @@ export class Tables {
     this.onUpdate(() => {
       const before = known;
       known = this.all()
-        .map(({ id, isOpen }) => (isOpen ? id : -id))
+        .map(({ id, isOpen, refusesRemoteClients }) => `${id} ${isOpen} ${refusesRemoteClients}`)
         .join();
       if (known !== before) listener();
+    });
+  }
+
+  /** Calls `listener` after each topology update that changes the password that a table or the administrator needs. */
+  onPasswordsChange(listener: () => void): void {
+    let known: readonly unknown[] = [];
+    this.onUpdate(() => {
+      const before = known;
+      const ofTables = this.all().flatMap((table) => [table.id, table.refusesRemoteClients, ...table.passwordHashes]);
+      known = [...this.#adminHashes, ...ofTables];
+      if (known.length !== before.length || known.some((part, i) => part !== before[i])) listener();
     });
   }
 
@@ -250,19 +261,4 @@ export class Tables {
   get adminPasswordHashes(): readonly string[] {
     return this.#adminHashes;
   }
-
-  isAdminPassword(password: Buffer): boolean {
-    return matchesAny(this.#adminHashes, password);
-  }
-}
-
-/** Whether a password has one of the hashes (SHA-256, hex). */
-export function matchesAny(hashes: readonly string[], password: Buffer): boolean {
-  const given = createHash("sha256").update(password).digest();
-  let matches = false;
-  for (const hash of hashes) {
-    const wanted = Buffer.from(hash, "hex");
-    if (wanted.length === given.length && timingSafeEqual(wanted, given)) matches = true;
-  }
-  return matches;
 }

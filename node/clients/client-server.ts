@@ -24,6 +24,7 @@ import { Saves, type SaveTarget } from "./admin/saves.ts";
 import { SlowLog } from "./admin/slow-log.ts";
 import { Statistics } from "./admin/statistics.ts";
 import { closeClientsOfReplacedTables } from "./auth/replaced-tables.ts";
+import { closeRevokedLogins } from "./auth/revoked-logins.ts";
 import { ScriptDenials } from "./auth/script-denials.ts";
 import { UserDirectory } from "./auth/user-directory.ts";
 import { UserGate } from "./auth/user-gate.ts";
@@ -155,6 +156,7 @@ export class ClientServer implements Service {
       hints.note(reply, client, plan?.command.name ?? client.lastCommand);
     calls.tables.onUpdate(() => this.statistics.keepTables((table) => calls.tables.get(table)?.exists !== false));
     this.clients = new ClientList(clock, pause, { log, idsFrom: options.idsFrom ?? 0 });
+    closeRevokedLogins(calls.tables, this.clients);
     this.restoreGate = new RestoreGate({ clock, tables: calls.tables, clients: this.clients });
     calls.tables.onUpdate(() => {
       if (calls.tables.all().some(({ isReadOnly }) => isReadOnly)) releaseBlockedWriters(this.clients.all());

@@ -109,7 +109,7 @@ test("the application sees a standalone Redis 7.4, and every node enforces the r
   await expectRules(NODES, "trial-reader");
 });
 
-test("rotating passwords refuses no login and closes no connection", async () => {
+test("rotating passwords refuses no login, and closes only the connections that still use an old password at the end", async () => {
   const logins = Object.entries({ app: "trial-app", app_reader: "trial-reader" });
   const kept = logins.map(([name, password]) => connect(2, name, password));
   const applyWhile = async (suffix: string, edit: (text: string) => string) => {
@@ -120,9 +120,16 @@ test("rotating passwords refuses no login and closes no connection", async () =>
     await applied;
   };
   await applyWhile("", (text) => text.replaceAll(/^ {2}(app|reader): (.*)$/gm, "  $1: $2-2\n  $1-previous: $2"));
+  for (const redis of kept) expect(await redis.get("app:name")).toBe("app");
+  const moved = logins.map(([name, password]) => connect(2, name, `${password}-2`));
+  const readIds = () => Promise.all(moved.map((redis) => redis.call("HELLO")));
+  const ids = await readIds();
+  const closed = kept.map((redis) => new Promise((resolve) => redis.once("close", resolve)));
   await applyWhile("-2", (text) => text.replaceAll(/^ {2}\w+-previous: .*\n/gm, ""));
   for (const [name, password] of logins) expect(await tryLogin(1, name, password)).not.toBe("PONG");
-  for (const redis of kept) expect(await redis.get("app:name")).toBe("app");
+  await Promise.all(closed);
+  for (const redis of kept) redis.disconnect();
+  expect(await readIds()).toEqual(ids);
 });
 
 test("ACL SETUSER takes effect on all nodes before it replies, and ACL DELUSER closes the user's connections", async () => {

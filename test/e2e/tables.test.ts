@@ -58,26 +58,33 @@ describe("tables", () => {
     expect(await failure(client(0).call("AUTH", "admin", "wrong"))).toMatch(/^WRONGPASS/);
   });
 
-  test("after a password's Secret changes, new connections need the new password, and open connections keep working", async () => {
+  test("after a password's Secret changes, connections with the old password are closed, and new ones need the new password", async () => {
     const before = client(1, { username: "orders", password: "first" });
     expect(await before.set("k", "v")).toBe("OK");
+    const closed = new Promise((resolve) => before.once("close", resolve));
     expect(await cluster.apply(cluster.writeManifest(manifest("second")))).toMatchObject({ code: 0 });
-    expect(await before.get("k")).toBe("v");
+    await closed;
+    before.disconnect();
     for (const node of [0, 1]) {
       expect(await failure(client(node).call("AUTH", "orders", "first"))).toMatch(/^WRONGPASS/);
       expect(await client(node, { username: "orders", password: "second" }).get("k")).toBe("v");
     }
   });
 
-  test("open connections keep working when a table's password is added or removed", async () => {
-    const before = client(0);
-    expect(await before.set("k", "v")).toBe("OK");
+  test("a table's first password closes the connections that have not given it, and its removal closes none", async () => {
+    const [anonymous, prepared] = [client(0), client(0, { username: "default", password: "own" })];
+    for (const redis of [anonymous, prepared]) expect(await redis.set("k", "v")).toBe("OK");
+    const id = await prepared.client("ID");
+    const closed = new Promise((resolve) => anonymous.once("close", resolve));
     expect(await cluster.apply(cluster.writeManifest(manifest("second", "own")))).toMatchObject({ code: 0 });
+    await closed;
+    anonymous.disconnect();
     expect(await failure(client(0).call("GET", "k"))).toMatch(/^NOAUTH/);
     const named = client(0, { password: "own" });
-    for (const redis of [before, named]) expect(await redis.get("k")).toBe("v");
+    for (const redis of [prepared, named]) expect(await redis.get("k")).toBe("v");
     expect(await cluster.apply(cluster.writeManifest(manifest("second")))).toMatchObject({ code: 0 });
-    for (const redis of [before, named, client(0)]) expect(await redis.get("k")).toBe("v");
+    for (const redis of [prepared, named, client(0)]) expect(await redis.get("k")).toBe("v");
+    expect(await prepared.client("ID")).toBe(id);
   });
 
   test("SELECT 0 keeps a client in its own table, and AUTH without a user name gets the same error as in Redis", async () => {

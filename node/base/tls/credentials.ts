@@ -5,7 +5,13 @@
  */
 
 import { constants, createPrivateKey, X509Certificate } from "node:crypto";
-import { createSecureContext, type SecureContext, type SecureContextOptions, type TlsOptions } from "node:tls";
+import {
+  createSecureContext,
+  type SecureContext,
+  type SecureContextOptions,
+  type TLSSocket,
+  type TlsOptions,
+} from "node:tls";
 import { messageOf, OperatingError } from "../errors.ts";
 import type { ValidityPeriod } from "./validity.ts";
 
@@ -156,6 +162,32 @@ export function readClientAuthorities(text: string, name: string): string {
   return authorities.map((authority) => authority.toString()).join("");
 }
 
+/** Returns the certificates that a client has presented, as PEM, with its own first. */
+export function readPeerChain(socket: TLSSocket): string {
+  let chain = "";
+  for (let one = socket.getPeerX509Certificate(); one !== undefined; one = one.issuerCertificate)
+    chain += one.toString();
+  return chain;
+}
+
+/**
+ * Returns a function that says whether a chain of `readPeerChain` leads to one of the CAs in `ca`.
+ * The function checks each distinct chain once, because many connections share one.
+ */
+export function createChainCheck(ca: string): (chain: string) => boolean {
+  const authorities = parseCertificates(ca, DEFAULT_NAMES.ca);
+  const verdicts = new Map<string, boolean>();
+  const check = (chain: string) => {
+    const [leaf, ...intermediates] = (chain.match(CERTIFICATE) ?? []).map((block) => new X509Certificate(block));
+    return leaf !== undefined && findUntrusted({ leaf, intermediates, authorities }) === undefined;
+  };
+  return (chain) => {
+    const isTrusted = verdicts.get(chain) ?? check(chain);
+    verdicts.set(chain, isTrusted);
+    return isTrusted;
+  };
+}
+
 /** One set of credentials that never changes. @throws OperatingError `BadCertificate`. */
 export function fixedTls(material: TlsMaterial, names?: TlsMaterialNames): TlsSource {
   return { current: createTlsCredentials(material, names), onRenewed: () => () => {} };
@@ -185,22 +217,27 @@ function checkKey(leaf: X509Certificate, key: string, names: TlsMaterialNames): 
   if (!fits) throw bad(names.key, `is not the key of ${names.cert}`);
 }
 
-function checkChain(
-  chain: {
-    readonly leaf: X509Certificate;
-    readonly intermediates: readonly X509Certificate[];
-    readonly authorities: readonly X509Certificate[];
-  },
-  names: TlsMaterialNames,
-): void {
+interface Chain {
+  readonly leaf: X509Certificate;
+  readonly intermediates: readonly X509Certificate[];
+  readonly authorities: readonly X509Certificate[];
+}
+
+function checkChain(chain: Chain, names: TlsMaterialNames): void {
+  const last = findUntrusted(chain);
+  if (last) throw bad(names.cert, `was not issued by a CA in ${names.ca} (issuer: ${oneLine(last.issuer)})`);
+}
+
+/** Returns the certificate at which the chain ends without reaching a CA, or undefined if it reaches one. */
+function findUntrusted(chain: Chain): X509Certificate | undefined {
   let last = chain.leaf;
   for (let depth = 0; depth <= MAX_INTERMEDIATES; depth++) {
-    if (chain.authorities.some((authority) => isIssuedBy(last, authority))) return;
+    if (chain.authorities.some((authority) => isIssuedBy(last, authority))) return undefined;
     const next = chain.intermediates.find((candidate) => candidate !== last && isIssuedBy(last, candidate));
     if (next === undefined) break;
     last = next;
   }
-  throw bad(names.cert, `was not issued by a CA in ${names.ca} (issuer: ${oneLine(last.issuer)})`);
+  return last;
 }
 
 function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {

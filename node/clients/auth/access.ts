@@ -2,23 +2,27 @@
  * A connection's identity, current table and rights.
  * - A connection starts as a user of the table `default`. It becomes the administrator by giving the administrator's password.
  * - Entering a table that has a password takes that password or administrator rights, whatever else is configured.
- * - A connection keeps access to a table that it has entered, even if the table's password is set or changed later.
+ * - Access lasts only while the login that gave it would still succeed (`recheck`). Only the hash of its password is kept.
  * - A login is tied to the table, not to its name. It does not hold for a later table with the same name.
  * - If no administrator password is set, users of `default` may change the node's options, as in a Redis without a password.
  *   They gain no rights over tables that have a password.
+ * - From another machine, a table that `refusesRemoteClients` admits only the administrator and its users that have a password.
  * - A user of a table cannot enter any other table, not even an open one. user-gate.ts enforces its rules in its own table.
  * - A wrong combined password (`pika~<login>~<password>`) locks out an anonymous connection until it logs in.
  *   Some clients ignore the error of AUTH, and would otherwise write to an open `default`.
  */
 
 import { Argv, type ScriptCaller } from "../../base/argv.ts";
-import { ADMIN_USER, DEFAULT_TABLE, matchesAny, type Tables, type TableView } from "../../calls/tables.ts";
+import { isSameSecret, sha256 } from "../../base/auth/mac.ts";
+import { ADMIN_USER, DEFAULT_TABLE, type Tables, type TableView } from "../../calls/tables.ts";
 import { readDatabase } from "../../commands/keys/databases.ts";
 import type { Command } from "../../commands/table/command.ts";
 import { hasCombinedMarker, splitPassword } from "../../meta/tables/combined-password.ts";
+import type { TableUser } from "../../meta/tables/table-users.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { Login } from "../commands/connection/connection.ts";
 import type { LoginCommand, Session, SessionAccess } from "../commands/session.ts";
+import { remoteRefusalText } from "../connection/protected-mode.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
 import type { RefusedLogin } from "./acl-log.ts";
 import { UserLogin } from "./user-login.ts";
@@ -26,6 +30,11 @@ import { UserLogin } from "./user-login.ts";
 /** Whether `error` is AUTH's reply to a wrong user name or password. */
 export function isRefusal(error: string): boolean {
   return error === ERRORS.wrongPassword;
+}
+
+/** Whether `hashes` has this SHA-256. The time taken does not depend on the result. */
+function hasHash(hashes: readonly string[], hash: string): boolean {
+  return hashes.filter((one) => isSameSecret(one, hash)).length > 0;
 }
 
 /** Logged instead of the user name if the client seems to have swapped name and password. */
@@ -44,7 +53,7 @@ const UNKNOWN_COMBINED = "(a combined password without a valid login)";
 function isCombined(tables: Tables, { user, password }: Login): boolean {
   // For a URL without a user, go-redis sends the name `default`, and redis-cli 7.0 sends an empty name.
   const isUnnamed = user === undefined || user === "" || user === DEFAULT_TABLE;
-  return isUnnamed && hasCombinedMarker(password) && !matchesAny(tables.default.passwordHashes, password);
+  return isUnnamed && hasCombinedMarker(password) && !hasHash(tables.default.passwordHashes, sha256(password));
 }
 
 /** Returns the details of a failed login that are safe to log. */
@@ -87,12 +96,15 @@ export class Access implements SessionAccess {
   /** Set while the connection is logged in as a user of a table. */
   user: UserLogin | undefined = undefined;
   readonly #tables: Tables;
+  readonly #isRemote: boolean;
   /** The tables that the connection entered with a password, or while they required none. */
   readonly #entered = new Set<TableView>();
   /** Whether the current `table` is in `#entered`. */
   #isInside = false;
   /** Whether the connection has logged in, or has run a command other than a handshake command (trait `introduction`). */
   #hasBegun = false;
+  /** The SHA-256 of the password that the connection gave for `userName`, even if none was needed. Empty without a login. */
+  #passwordHash = "";
   /** The table whose own password the connection gave. */
   #proven: TableView | undefined;
   /**
@@ -101,7 +113,9 @@ export class Access implements SessionAccess {
    */
   #standing: "anonymous" | "loggedIn" | "lockedOut" = "anonymous";
 
-  constructor(tables: Tables) {
+  /** @param isRemote whether the connection comes from an address other than loopback. */
+  constructor(tables: Tables, isRemote = false) {
+    this.#isRemote = isRemote;
     this.#tables = tables;
     this.table = tables.default;
     this.#enterOpen();
@@ -109,7 +123,7 @@ export class Access implements SessionAccess {
 
   get isAuthenticated(): boolean {
     // A table that does not exist grants no access, even if it has no password.
-    return this.#isInside || (this.table.exists && this.table.isOpen && !this.isLockedOut) || this.isAdmin;
+    return this.#isInside || (this.table.exists && this.#isOpenToMe(this.table)) || this.isAdmin;
   }
 
   /**
@@ -118,6 +132,11 @@ export class Access implements SessionAccess {
    */
   get isLockedOut(): boolean {
     return this.#standing === "lockedOut";
+  }
+
+  /** Returns an error text if the table has no password, and refuses this connection because it is remote. */
+  refusalAsRemote(table: TableView): string | undefined {
+    return this.#isRemote && table.refusesRemoteClients ? remoteRefusalText(table.name) : undefined;
   }
 
   get isAdmin(): boolean {
@@ -170,7 +189,7 @@ export class Access implements SessionAccess {
     if (!this.mayAdminister) return false;
     // A client that has not logged in yet might belong to any table. So this connection may manage it only if neither the
     // administrator nor any table besides `default` has a password.
-    return owner === undefined ? !this.#tables.hasLoginBeside(this.#tables.default) : owner.isOpen;
+    return owner === undefined ? !this.#tables.hasLoginBeside(this.#tables.default) : this.#isOpenToMe(owner);
   }
 
   /**
@@ -225,6 +244,36 @@ export class Access implements SessionAccess {
   }
 
   /**
+   * Checks the connection's login against the current passwords and users, and leaves the tables that it could no longer enter.
+   * Returns the reason why the connection must be closed, or undefined if it may stay.
+   * Deleted users and tables are left to user-gate.ts and replaced-tables.ts.
+   */
+  recheck(): string | undefined {
+    const hash = this.#passwordHash;
+    if (this.isAdmin) {
+      return hasHash(this.#tables.adminPasswordHashes, hash) ? undefined : "the administrator's password has changed";
+    }
+    if (this.user !== undefined) {
+      const found = this.#tables.findLogin(this.userName);
+      const isRefused = found !== undefined && !this.#isLoginOf(found, hash);
+      return isRefused ? "its user was turned off, or its user's password has changed" : undefined;
+    }
+    let isRefused = false;
+    for (const table of this.entered.filter(({ exists }) => exists)) {
+      const isHome = table.name === this.userName;
+      if (isHome && hasHash(table.passwordHashes, hash)) this.#proven = table;
+      else if (!this.#isOpenToMe(table)) {
+        this.#entered.delete(table);
+        if (table === this.table) this.#isInside = false;
+        isRefused ||= isHome || table === this.table;
+      }
+    }
+    this.#enterOpen();
+    // A connection that has not begun may be about to log in. It is now in the same state as a new one.
+    return isRefused && this.#hasBegun ? "its table needs a password that it has not given" : undefined;
+  }
+
+  /**
    * Logs in. Returns undefined on success, or an error text. Without `user`, the login is `default`, unless `password` is a
    * combined password, which includes a user name.
    */
@@ -248,30 +297,40 @@ export class Access implements SessionAccess {
   }
 
   #authenticateAs(user: string | undefined, password: Buffer): string | undefined {
+    const hash = sha256(password);
     if (user === ADMIN_USER) {
-      if (!this.#tables.isAdminPassword(password)) return ERRORS.wrongPassword;
+      if (!hasHash(this.#tables.adminPasswordHashes, hash)) return ERRORS.wrongPassword;
       // If the connection was logged in as an ACL user, drop that user's table access.
       // It must not outlast the rules that restricted it.
       if (this.user !== undefined) this.#leaveAll();
       this.userName = ADMIN_USER;
+      this.#passwordHash = hash;
       return this.seat.moveTo(undefined);
     }
     const found = user === undefined ? undefined : this.#tables.findLogin(user);
     if (found !== undefined) {
-      const login = new UserLogin(this.#tables, found.table, found.user);
-      const { isOn, isNoPass } = login.permissions.rules;
-      const isRight = matchesAny(found.user.passwordHashes, password);
-      if (!isOn || !(isRight || isNoPass)) return ERRORS.wrongPassword;
-      return this.#logIn(found.table, login);
+      if (!this.#isLoginOf(found, hash)) return ERRORS.wrongPassword;
+      return this.#logIn(found.table, new UserLogin(this.#tables, found.table, found.user), hash);
     }
     const table = this.#tables.named(user ?? DEFAULT_TABLE);
-    if (user === undefined && table?.isOpen === true) return ERRORS.noPasswordSet;
+    if (user === undefined && table?.isOpen === true) {
+      // Some clients ignore this error and go on. They stay connected if the table later gets this password.
+      if (this.#standing === "anonymous") this.#passwordHash = hash;
+      return ERRORS.noPasswordSet;
+    }
     // Compare even if the table does not exist, so that the response time does not reveal which tables exist.
-    const isRight = matchesAny(table?.passwordHashes ?? [], password);
+    const isRight = hasHash(table?.passwordHashes ?? [], hash);
     if (table === undefined || !(table.isOpen || isRight)) return ERRORS.wrongPassword;
-    const refusal = this.#logIn(table, undefined);
+    const refusal = this.refusalAsRemote(table) ?? this.#logIn(table, undefined, hash);
     if (isRight && refusal === undefined) this.#proven = table;
     return refusal;
+  }
+
+  /** Whether `user` accepts a login with the password that has this hash. */
+  #isLoginOf({ table, user }: { readonly table: TableView; readonly user: TableUser }, hash: string): boolean {
+    const { isOn, isNoPass } = this.#tables.permissions.of(user.rules).rules;
+    const isRight = hasHash(user.passwordHashes, hash);
+    return isOn && (isRight || (isNoPass && this.refusalAsRemote(table) === undefined));
   }
 
   select(word: string): string | undefined {
@@ -306,7 +365,7 @@ export class Access implements SessionAccess {
    */
   actFor(table: TableView, caller: ScriptCaller | undefined): void {
     const user = caller && { name: caller.login.slice(table.name.length + 1), rules: caller.rules };
-    this.#logIn(table, user && new UserLogin(this.#tables, table, user));
+    this.#logIn(table, user && new UserLogin(this.#tables, table, user), "");
   }
 
   /** Resets the login, table and database to those of a new connection. A connection that `isLockedOut` stays locked out. */
@@ -323,11 +382,12 @@ export class Access implements SessionAccess {
   }
 
   /** Logs the connection in to `table`. Returns an error text instead if the table is at its connection limit. */
-  #logIn(table: TableView, user: UserLogin | undefined): string | undefined {
+  #logIn(table: TableView, user: UserLogin | undefined, passwordHash: string): string | undefined {
     const refusal = this.seat.moveTo(table);
     if (refusal !== undefined) return refusal;
     this.#leaveAll();
     this.user = user;
+    this.#passwordHash = passwordHash;
     this.userName = user?.login ?? table.name;
     this.#hasBegun = true;
     this.#enter(table);
@@ -337,6 +397,7 @@ export class Access implements SessionAccess {
   #leaveAll(): void {
     this.#entered.clear();
     this.#isInside = false;
+    this.#passwordHash = "";
     this.#proven = undefined;
     this.user = undefined;
   }
@@ -352,12 +413,20 @@ export class Access implements SessionAccess {
       // Do not record the table as entered: the administrator's access must end when the connection logs in as someone else.
       this.table = table;
       this.#isInside = false;
-    } else return `NOPERM this connection may not enter table '${table.name}': AUTH ${table.name} <password>`;
+    } else {
+      const lacksPassword = `NOPERM this connection may not enter table '${table.name}': AUTH ${table.name} <password>`;
+      return this.refusalAsRemote(table) ?? lacksPassword;
+    }
     return undefined;
   }
 
   #mayEnter(table: TableView): boolean {
-    return this.#entered.has(table) || (table.isOpen && this.user === undefined && !this.isLockedOut);
+    return this.#entered.has(table) || this.#isOpenToMe(table);
+  }
+
+  /** Whether the connection may enter the table without its password. */
+  #isOpenToMe(table: TableView): boolean {
+    return table.isOpen && this.user === undefined && !this.isLockedOut && this.refusalAsRemote(table) === undefined;
   }
 
   #enter(table: TableView): void {
@@ -367,6 +436,6 @@ export class Access implements SessionAccess {
   }
 
   #enterOpen(): void {
-    if (this.table.exists && this.table.isOpen && !this.isLockedOut) this.#enter(this.table);
+    if (this.table.exists && this.#isOpenToMe(this.table)) this.#enter(this.table);
   }
 }

@@ -18,6 +18,8 @@ export interface ClientSocket {
   readonly localAddress?: string | undefined;
   readonly localPort?: number | undefined;
   readonly encrypted?: boolean;
+  /** The certificates that the client has presented, as PEM. Set only if the port asks for them. */
+  readonly certificateChain?: string | undefined;
   readonly destroyed: boolean;
   readonly bytesRead: number;
   /** The number of bytes that an I/O thread has read, but that were not yet emitted as `data` events. */

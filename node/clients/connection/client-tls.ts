@@ -33,6 +33,8 @@ export class ClientTls implements Service, TlsSource {
   refusalCount = 0;
   /** Is called when the mode becomes `required`. */
   onRequired: (() => void) | undefined;
+  /** Is called with the new CAs of client certificates, as PEM, when they change. */
+  onClientCasChange: ((ca: string) => void) | undefined;
   readonly #directory: string;
   readonly #clientCaFile: string;
   readonly #deps: { readonly clock: Clock; readonly log: Logger };
@@ -134,8 +136,9 @@ export class ClientTls implements Service, TlsSource {
     const { clock, log } = this.#deps;
     const path = this.#clientCaFile;
     const remedy = "--tls-client-ca-file must name a file with the CAs of the clients";
-    const onChange = () => {
+    const onChange = (ca: string) => {
       log.info({}, "reloaded the CAs of client certificates");
+      this.onClientCasChange?.(ca);
       for (const listener of [...this.#listeners]) listener();
     };
     const onFault = (error: string) => {

@@ -8,16 +8,19 @@ import type { TLSSocket } from "node:tls";
 import { messageOf } from "../../base/errors.ts";
 import { poolReads } from "../../base/network/pooled-socket.ts";
 import { TlsAcceptor } from "../../base/tls/acceptor.ts";
-import { serverSettings, type TlsSource } from "../../base/tls/credentials.ts";
+import { readPeerChain, serverSettings, type TlsSource } from "../../base/tls/credentials.ts";
 import { findClientFault } from "../../base/tls/failures.ts";
-import type { HandshakeFailed, Screening, SocketHost } from "./client-socket.ts";
+import type { ClientSocket, HandshakeFailed, Screening, SocketHost } from "./client-socket.ts";
 import { GATE_MS } from "./tls-gate.ts";
 
 /** The type of TLS's first record (RFC 8446, 5.1). No command begins with this byte. */
 const HANDSHAKE_RECORD = 22;
 
 interface LocalEvents {
-  readonly onPassed: (socket: Socket, certificateFault: string | undefined) => void;
+  readonly onPassed: (
+    socket: Socket & Pick<ClientSocket, "certificateChain">,
+    certificateFault: string | undefined,
+  ) => void;
   readonly onClosed: () => void;
 }
 
@@ -99,7 +102,12 @@ export class LocalSockets implements SocketHost {
       const guest = this.#guests.get(endsOf(socket));
       socket.allowHalfOpen = true;
       if (guest === undefined) socket.destroy();
-      else this.#pass(guest, socket, this.#tls.current.material.ca === "" ? undefined : findClientFault(socket));
+      else if (this.#tls.current.material.ca === "") this.#pass(guest, socket);
+      else {
+        // Read the chain first, because Node returns the intermediate CAs only once.
+        const certificateChain = readPeerChain(socket);
+        this.#pass(guest, Object.assign(socket, { certificateChain }), findClientFault(socket));
+      }
     };
     const onFailed = (address: string, reason: string, error?: unknown) =>
       this.#onHandshakeFailed(address, messageOf(error ?? reason));

@@ -8,7 +8,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
-import { socketAddress } from "../../base/network/host-port.ts";
+import { isLoopback, socketAddress } from "../../base/network/host-port.ts";
 import type { Tables, TableView } from "../../calls/tables.ts";
 import { Decoder } from "../../resp/decoder.ts";
 import { UNAUTHENTICATED_LIMITS } from "../../resp/limits.ts";
@@ -64,7 +64,7 @@ export class LoginDoor {
       if (got === "more" && decoder.heldBytes < MAX_BYTES) return;
       leave();
       // If the first command is malformed or longer than MAX_BYTES, treat the client as one that does not log in.
-      const owner = got === "command" ? this.#identify(decoder.argv, socket) : ownerOf(new Access(this.#deps.tables));
+      const owner = got === "command" ? this.#identify(decoder.argv, socket) : ownerOf(this.#accessOf(socket));
       if (owner === undefined) refuse();
       else {
         socket.pause();
@@ -111,7 +111,7 @@ export class LoginDoor {
    */
   #identify(argv: Argv, socket: ClientSocket): TableView | "admin" | undefined {
     const { tables, onWrongPassword } = this.#deps;
-    const access = new Access(tables);
+    const access = this.#accessOf(socket);
     const name = argv.text(0).toLowerCase();
     if (name === "select" && argv.count === 2) {
       // As in the dispatcher, SELECT needs a login unless `default` is open or does not exist.
@@ -124,6 +124,10 @@ export class LoginDoor {
     const attempt = describeRefusedLogin(tables, name === "auth" ? "auth" : "hello", login);
     onWrongPassword(attempt, socketAddress(socket.remoteAddress, socket.remotePort));
     return undefined;
+  }
+
+  #accessOf(socket: ClientSocket): Access {
+    return new Access(this.#deps.tables, !isLoopback(socket.remoteAddress));
   }
 }
 

@@ -116,7 +116,7 @@ function aborting(error: string | undefined): CommandRefusal | undefined {
 
 function refusalBeforeLogin(access: Client["session"]["access"], command: Command<Session>): string | undefined {
   const isAllowed = !access.table.exists && !access.isLockedOut && command.traits.includes("withoutTable");
-  return isAllowed ? undefined : ERRORS.noAuth;
+  return isAllowed ? undefined : (access.refusalAsRemote(access.table) ?? ERRORS.noAuth);
 }
 
 function refusalAsAdmin(command: Command<Session>, argv: Argv): string | undefined {

@@ -179,6 +179,7 @@ export class IoThread implements Service {
       if (socket === undefined || events === undefined) return;
       this.#screenings.delete(message.id);
       socket.encrypted = message.isEncrypted;
+      socket.certificateChain = message.certificateChain;
       events.onPassed(socket, message.certificateFault);
     }
   }

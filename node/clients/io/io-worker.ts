@@ -123,7 +123,9 @@ class IoWorker {
     const screening = this.#local.screen(raw, {
       onPassed: (socket, certificateFault) => {
         this.#screenings.delete(id);
-        this.#channel.post({ type: "passed", id, isEncrypted: "encrypted" in socket, certificateFault });
+        const { certificateChain } = socket;
+        const isEncrypted = "encrypted" in socket;
+        this.#channel.post({ type: "passed", id, isEncrypted, certificateChain, certificateFault });
         this.#own(id, socket);
       },
       onClosed: () => this.#forget(id),

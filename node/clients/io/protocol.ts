@@ -72,6 +72,7 @@ export type ReportMessage =
       readonly type: "passed";
       readonly id: number;
       readonly isEncrypted: boolean;
+      readonly certificateChain: string | undefined;
       readonly certificateFault: string | undefined;
     }
   | { readonly type: "handshakeFailed"; readonly address: string; readonly why: string };

@@ -31,6 +31,7 @@ export class ThreadSocket extends EventEmitter implements ClientSocket {
   readonly localAddress: string | undefined;
   readonly localPort: number | undefined;
   encrypted = false;
+  certificateChain: string | undefined = undefined;
   destroyed = false;
   bytesRead = 0;
   readonly #id: number;

@@ -163,6 +163,12 @@ export class Subscriber implements SessionPubSub, Hearer {
     if (this.#table?.exists === false) this.#session.receiver?.close("the table of its subscriptions was deleted");
   }
 
+  /** Closes the connection if it may no longer enter the table of its subscriptions. */
+  closeIfShutOut(couldEnter: (table: TableView) => boolean): void {
+    if (this.#table === undefined || couldEnter(this.#table)) return;
+    this.#session.receiver?.close("the table of its subscriptions needs a password that it has not given");
+  }
+
   publish(publication: Publication): Published | Promise<Published> {
     const { table } = this.#session.access;
     return table.exists ? this.#deps.publisher.publish(table.id, publication) : noTableText(table.name);

@@ -102,10 +102,10 @@ export class ClientSession implements Session {
   #leaving: AbortController | undefined;
   #modeAfterSkip: ReplyMode = "on";
 
-  constructor(id: number, services: SessionServices) {
+  constructor(id: number, services: SessionServices, isRemote = false) {
     this.id = id;
     this.#services = services;
-    this.access = new Access(services.tables);
+    this.access = new Access(services.tables, isRemote);
     this.lane = services.newLane();
     this.transaction = new Transaction(this);
   }

@@ -60,6 +60,22 @@ export class TestCa {
     return new TestCa(certificate, keys);
   }
 
+  /** Creates an intermediate CA below this one. */
+  async createIntermediate(name: string): Promise<TestCa> {
+    const keys = await crypto.subtle.generateKey(ALGORITHM, true, ["sign", "verify"]);
+    const certificate = await X509CertificateGenerator.create({
+      serialNumber: `0${++this.#serial}`,
+      subject: `CN=${name}`,
+      issuer: this.#certificate.subject,
+      ...validity(),
+      signingAlgorithm: ALGORITHM,
+      publicKey: keys.publicKey,
+      signingKey: this.#keys.privateKey,
+      extensions: [new BasicConstraintsExtension(true, 0, true)],
+    });
+    return new TestCa(certificate, keys);
+  }
+
   /** Issues the TLS files that a cluster process needs: the CA's certificate, a new leaf certificate and its private key. */
   async identity(name: string, leaf: TestLeaf = {}): Promise<TestCertificate & { readonly ca: string }> {
     return { ca: this.ca, ...(await this.issue(name, leaf)) };

@@ -5,6 +5,8 @@
  * - The suite's user `default` becomes the table's login, whose password the proxy knows.
  * - In the suite, users with `+acl` manage users, but on our nodes only the table's login can. If the connection's user may run
  *   ACL LIST, the proxy therefore sends that user's management commands on a connection of the table's login.
+ * - In the suite, a connection outlives its own password, but our nodes close it. So before a user revokes its own login, the proxy
+ *   moves the connection to a spare password, which the change then keeps.
  */
 
 import { once } from "node:events";
@@ -15,6 +17,8 @@ import { encode, RespClient } from "../clients/resp-client.ts";
 const TABLE = "default";
 const PREFIX = `${TABLE}_`;
 const ABOUT_USERS = /^acl (setuser|deluser|getuser|dryrun|list|users|log)$/;
+const REVOKING_RULE = /^(reset|resetpass|off|[<!].*)$/i;
+const SPARE_PASSWORD = "spare";
 
 export interface SuiteTarget {
   readonly port: number;
@@ -36,6 +40,8 @@ class ProxiedClient {
   /** The user of a pending AUTH or HELLO. The connection switches to this user unless the next reply is an error. */
   #nextUser: string | undefined;
   #unsent = "";
+  /** Set while the next reply of the node answers the proxy's own AUTH. */
+  #onOwnReply: (() => void) | undefined;
 
   constructor(socket: Socket, target: SuiteTarget) {
     this.#socket = socket.on("error", () => {});
@@ -51,7 +57,7 @@ class ProxiedClient {
       await owner.exchange([login]);
       node.write(encode(login));
       await once(node, "data");
-      node.on("data", (chunk: Buffer) => this.#reply(chunk));
+      node.on("data", (chunk: Buffer) => (this.#onOwnReply ? this.#onOwnReply() : this.#reply(chunk)));
       let running: Promise<void> = Promise.resolve();
       // If a command deletes the connection's own user, the node closes the connection. Relay the command's reply before closing.
       node.on("close", () => void running.finally(() => this.#socket.end()));
@@ -78,11 +84,25 @@ class ProxiedClient {
     if (this.#user !== TABLE && ABOUT_USERS.test(words.slice(0, 2).join(" ").toLowerCase())) {
       const [verdict] = await owner.exchange([["acl", "dryrun", this.#user, "acl", "list"]]);
       if (String(verdict) === "+OK\r\n") {
+        const isOwn = words[1]?.toLowerCase() === "setuser" && words[2] === this.#user;
+        if (isOwn && words.slice(3).some((rule) => REVOKING_RULE.test(rule))) {
+          await owner.exchange([["acl", "setuser", this.#user, `>${SPARE_PASSWORD}`]]);
+          await this.#useSparePassword(node);
+          words.push("on", `>${SPARE_PASSWORD}`);
+        }
         this.#reply((await owner.exchange([words]))[0] as Buffer);
         return;
       }
     }
     node.write(encode(words));
+  }
+
+  async #useSparePassword(node: Socket): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#onOwnReply = resolve;
+    node.write(encode(["auth", this.#user, SPARE_PASSWORD]));
+    await promise;
+    this.#onOwnReply = undefined;
   }
 
   #translate(given: readonly string[]): string[] {

@@ -24,7 +24,8 @@ const EDIT_EFFECTS: Readonly<Record<string, EditEffect>> = {
     hit: (before, after) => nodesOf(before).slice(nodesOf(after).length),
     promise: () => UNDISTURBED,
   },
-  // A user that is removed loses its connections.
+  // A login that is removed, or whose password changes, loses its connections.
+  passwordSecretRef: { promise: mayFail },
   users: { promise: mayFail },
 };
 

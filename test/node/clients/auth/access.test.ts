@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import { afterEach, expect, it } from "vitest";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { command } from "../../../support/clients/resp-client.ts";
@@ -19,7 +18,6 @@ afterEach(async () => {
   harness = undefined;
 });
 
-const sha256 = (text: string) => createHash("sha256").update(text).digest("hex");
 const WRONG = "-WRONGPASS invalid username-password pair or user is disabled.\r\n";
 
 it("a connection sees only its own table's keys, and only the clients and slow log of tables that it may access", async () => {
@@ -156,56 +154,6 @@ it("AUTH without a user name fails with Redis's usual errors, even with another 
     }
     await harness?.stop();
   }
-});
-
-/** Changes the passwords of the named tables. The value `undefined` removes a table's password. */
-function setPasswords(own: Harness, passwords: Readonly<Record<string, string | undefined>>): void {
-  const changed = [...own.topology.value.tables.values()].map((table) => {
-    if (!Object.hasOwn(passwords, table.name)) return table;
-    const password = passwords[table.name];
-    return { ...table, passwordHashes: password === undefined ? [] : [sha256(password)] };
-  });
-  own.topology.replace({ tables: new Map(changed.map((table) => [table.id, table])) });
-}
-
-it("existing connections, even unused ones, keep working when passwords are set, changed or removed", async () => {
-  const tables = [
-    { name: "default", slots: 1 },
-    { name: "orders", slots: 1, password: "first" },
-    { name: "sessions", slots: 1 },
-  ];
-  const own = await start({ tables, adminPassword: "root" });
-  const [working, silent, orders, sessions, admin] = [
-    await own.client(),
-    await own.client(),
-    await own.client(),
-    await own.client(),
-    await own.client(),
-  ];
-  await working.send(command("PING")).expect("+PONG\r\n");
-  await waitFor(() => own.nodes[0]?.server.clients.count === 5);
-  await orders.send(command("AUTH", "orders", "first")).expect("+OK\r\n");
-  await sessions.send(command("SELECT", "sessions") + command("SELECT", 0)).expect("+OK\r\n+OK\r\n");
-  await admin.send(command("AUTH", "admin", "root")).expect("+OK\r\n");
-  const goOn = async () => {
-    for (const client of [working, silent, orders, sessions]) {
-      await client.send(command("SET", "a", "x".repeat(20_000)) + command("SELECT", 0)).expect("+OK\r\n+OK\r\n");
-    }
-    await sessions.send(command("SELECT", "sessions") + command("SELECT", 0)).expect("+OK\r\n+OK\r\n");
-    await admin.send(command("CONFIG", "SET", "timeout", 0) + command("SELECT", "orders")).expect("+OK\r\n+OK\r\n");
-  };
-  setPasswords(own, { default: "new", orders: "second", sessions: "new" });
-  own.topology.replace({ adminPasswordHashes: [sha256("other")] });
-  await goOn();
-  const late = await own.client();
-  await late.send(command("PING")).expect("-NOAUTH Authentication required.\r\n");
-  await late.send(command("AUTH", "new") + command("SELECT", "sessions")).expect("+OK\r\n-NOPERM");
-  setPasswords(own, { default: undefined, orders: undefined, sessions: undefined });
-  own.topology.replace({ adminPasswordHashes: [] });
-  await goOn();
-  // The connections also keep working when the tables get passwords again after having none.
-  setPasswords(own, { default: "newer", orders: "third", sessions: "newer" });
-  await goOn();
 });
 
 it("a client of a deleted table gets the error that the table does not exist", async () => {

@@ -43,12 +43,8 @@ it("only the administrator and clients that gave the table's password can change
     needsPassword,
     needsPassword,
   ]);
-  cluster.changeTable("open", { passwordHashes: [sha256("late")] });
-  expect(await early.pipeline("ACL SETUSER open_a on", "AUTH open late", "ACL SETUSER open_a on")).toEqual([
-    needsPassword,
-    "OK",
-    "OK",
-  ]);
+  cluster.changeTable("open", { passwordHashes: [sha256("x")] });
+  expect(await early.call("ACL SETUSER open_a on")).toBe("OK");
   // The client can neither see nor delete the users of another table.
   expect(
     await early.pipeline("ACL DELUSER orders_app", "ACL GETUSER orders_app", "ACL DRYRUN orders_app GET a"),

@@ -287,15 +287,6 @@ describe("a change of a user's ACL rules", () => {
     expect(await user.call("PUBLISH news:1 x")).toBe(2);
     for (const client of kept) expect(await client.takePushes(1)).toHaveLength(1);
   });
-
-  it("keeps existing connections open if it only changes the password or sets `off`", async () => {
-    await start();
-    const user = await cluster.user("+ping");
-    const other = await cluster.owner(0, "ACL SETUSER orders_app resetpass >new");
-    expect(await other.pipeline("AUTH orders_app pw", "AUTH orders_app new")).toEqual([error(/^WRONGPASS/), "OK"]);
-    await cluster.owner(0, "ACL SETUSER orders_app off");
-    expect(await user.pipeline("PING", "AUTH orders_app new")).toEqual(["PONG", error(/^WRONGPASS/)]);
-  });
 });
 
 describe("a connection is closed", () => {

@@ -222,7 +222,20 @@ test("client CAs are reloaded if their file is valid, and TLS session resumption
   expect(refused.shown).toBe("CN=second");
   await refused.expect(NO_CERTIFICATE);
   await ping(await secure(ofNext));
-  await ping(open);
+});
+
+test("removing a client CA closes the connections of its certificates, and no others", async () => {
+  const [old, next] = [await TestCa.create("old"), await TestCa.create("next")];
+  const middle = await next.createIntermediate("middle");
+  const { clock, directory, secure } = await start("required", 100, `${old.ca}${next.ca}`);
+  const { cert, key } = await middle.issue("c");
+  const revoked = await secure(await old.issue("a"));
+  const kept = [await secure(await next.issue("b")), await secure({ cert: `${cert}\n${middle.ca}`, key })];
+  for (const client of [revoked, ...kept]) await ping(client);
+  directory.write("ca", next.ca);
+  clock.advance(REREAD_MS);
+  await revoked.closed();
+  for (const client of kept) await ping(client);
 });
 
 test("a node does not start with client CAs that it cannot use", async () => {
