@@ -12,6 +12,7 @@ import { restoreExitCodeOf } from "../backup/restore/exit-codes.ts";
 import { replicatorOptions } from "../backup/standby/replicator-options.ts";
 import { SystemClock } from "../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../node/base/errors.ts";
+import { restrictUmask } from "../node/base/files/permissions.ts";
 import { readProxies } from "../node/base/network/proxy-choice.ts";
 import { type OptionTable, readOptions } from "../node/base/options.ts";
 import { measurePlace } from "../node/base/process/place.ts";
@@ -287,6 +288,7 @@ function exitOnOutputError(error: Error): void {
  * @param signal aborts on SIGTERM or SIGINT. Its reason carries the exit code for an interrupted verb.
  */
 export async function runProgram(signal: AbortSignal, environment: NodeJS.ProcessEnv): Promise<void> {
+  restrictUmask();
   process.stdout.on("error", exitOnOutputError);
   try {
     await main(signal, environment);

@@ -4,7 +4,7 @@
  *   identity.json   {"formatVersion": 3, "clusterId": 32 hex or null, "nodeId": 32 hex, "hasData": boolean, "engine": "RocksDB"}
  *                   Version 1 has no "engine", and means LevelDB. docs/formats/README.md lists the versions.
  *   lock            the pid and start time of the process that uses the directory
- *   protected       marks data that a standalone node created, to which protected mode applies (standalone-access.ts)
+ *   protected       turns on protected mode in releases before 0.8.0 (standalone-access.ts)
  *   reserve         reserves disk space for use when the disk is full (shard/disk/reserve.ts)
  *   data-check.json the progress of the background check for damage (storage/data-check.ts)
  *   slot-peaks.json the largest size of each slot since its last compaction (storage/space/slot-peaks.ts)
@@ -22,6 +22,7 @@
  * - A quarantine writes its marker first, and moves the identity last. After a crash in between, the next start
  *   finishes the quarantine before it reads or creates any data.
  * - Quarantined data is never removed.
+ * - Once the directory is open, other accounts cannot read its data.
  *
  * These cases are refused with an OperatingError that names the remedy:
  * - the directory belongs to another cluster or node, or has a newer format;
@@ -48,6 +49,7 @@ import { join } from "node:path";
 import { assert } from "../base/assert.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import { makeDirectory } from "../base/files/directories.ts";
+import { closeToOthers } from "../base/files/permissions.ts";
 import { readTextIfPresent } from "../base/files/read-file.ts";
 import { replaceFile, syncDirectory } from "../base/files/whole-file.ts";
 import { isFields, parseJson } from "../base/plain-data.ts";
@@ -77,6 +79,8 @@ const DATA = [DATABASE, "binlog", "lost-writes"];
 const REWRITTEN = ["topology.json", "notifications.json"];
 /** The files and directories that belong to a node id, and are quarantined with it. */
 const OWNED = [...DATA, ...REWRITTEN];
+/** The entries that may hold keys, values or password hashes, beside the quarantined directories. */
+const PRIVATE = [...OWNED, NEXT_DATABASE, "users.json"];
 
 export interface DataIdentity {
   readonly formatVersion: number;
@@ -118,6 +122,7 @@ export class DataDirectory {
     makeWritable(path);
     lock(path);
     try {
+      closeToOthers(path, (name) => PRIVATE.includes(name) || name.startsWith("retired-"));
       for (const name of [DATABASE, NEXT_DATABASE]) finishForcedClose(join(path, name));
       finishSettingAside(path);
       const known = readIdentity(path);
