@@ -1,5 +1,6 @@
 /** The options of `pika manager`. They have their own file so that the CLI can parse them without loading the manager. */
 
+import { TRUSTED_NETWORK } from "../node/base/network/clear-text.ts";
 import { LOG_LEVEL, type OptionTable } from "../node/base/options.ts";
 
 export const managerOptions = {
@@ -64,5 +65,6 @@ export const managerOptions = {
     default: "",
     help: "directory with ca.crt, tls.crt and tls.key: enables internal TLS; without it, calls use plain HTTP",
   },
+  trustedNetwork: TRUSTED_NETWORK,
   logLevel: LOG_LEVEL,
 } as const satisfies OptionTable;

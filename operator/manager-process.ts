@@ -7,10 +7,12 @@ import { SecretFile } from "../node/base/auth/cluster-secret.ts";
 import { aborted, type Clock, SystemClock } from "../node/base/clock.ts";
 import { OperatingError } from "../node/base/errors.ts";
 import { makeDirectory } from "../node/base/files/directories.ts";
+import { closeToOthers } from "../node/base/files/permissions.ts";
 import { stopAll } from "../node/base/lifecycle.ts";
 import { createLogger, type Logger } from "../node/base/log.ts";
 import { Metrics } from "../node/base/metrics.ts";
 import { AdminHttp } from "../node/base/network/admin-http.ts";
+import { isConfinedToMachine, refuseClearText } from "../node/base/network/clear-text.ts";
 import type { OptionValues } from "../node/base/options.ts";
 import { InnerTls } from "../node/base/tls/inner-tls.ts";
 import { refusalOfError } from "./manager/core/store-refusal.ts";
@@ -27,6 +29,8 @@ import { mayUseProxy } from "./manager-proxy.ts";
 const MEMBER_TIMEOUT_MS = 2000;
 /** The shortest lease TTL that etcd grants. If the leading manager is lost, no slot can fail over until its lease expires. */
 const ETCD_LEASE_TTL_MS = 2000;
+/** The files of the embedded store that hold its records, and so the hashes of passwords. */
+const STORE_FILE = /^(\d+\.(ldb|log)|MANIFEST-\d+)$/;
 
 /** Runs a manager until the signal aborts. @throws OperatingError if the manager cannot start, or hits a fatal error. */
 export async function runManager(
@@ -38,6 +42,7 @@ export async function runManager(
     readonly noProxy?: string;
   },
 ): Promise<void> {
+  refuseClearText(options, { "--host": [options.host], "--announce-url": [options.announceUrl] });
   const clock = new SystemClock();
   const logger = createLogger({ level: options.logLevel, fields: { process: "manager" } });
   const secretFile = new SecretFile(options.secretFile, { clock, logger });
@@ -51,6 +56,7 @@ export async function runManager(
     {
       host: options.host,
       port: options.port,
+      isConfined: isConfinedToMachine(options),
       prefix: options.prefix,
       get secrets() {
         return secretFile.secrets;
@@ -122,6 +128,7 @@ async function openStore(
   }
   if (!hasEtcd) {
     makeDirectory(options.dataDir);
+    closeToOthers(options.dataDir, (name) => STORE_FILE.test(name));
     return { store: await EmbeddedMetadataStore.open(options.dataDir, deps.clock) };
   }
   const credentials = readEtcdCredentials(options);

@@ -1,5 +1,6 @@
 /** The options of `pika backup run`. They have their own file so that the CLI can parse them without loading the archiver. */
 
+import { TRUSTED_NETWORK } from "../../node/base/network/clear-text.ts";
 import { LOG_LEVEL, type OptionTable } from "../../node/base/options.ts";
 import { storeOptions } from "../store/store-options.ts";
 
@@ -11,6 +12,7 @@ export const archiverOptions = {
     default: "",
     help: "directory with a node's ca.crt, tls.crt and tls.key for internal TLS; none: plain TCP and HTTP",
   },
+  trustedNetwork: TRUSTED_NETWORK,
   ...storeOptions,
   schedule: { kind: "text", default: "@daily", help: "cron expression for base copies, in UTC" },
   retentionDays: { kind: "count", default: 7, min: 1, max: 36_500, help: "how many days back can be restored" },

@@ -13,6 +13,7 @@ import { type Service, stopAll } from "../../node/base/lifecycle.ts";
 import { createLogger, type Logger } from "../../node/base/log.ts";
 import { Metrics } from "../../node/base/metrics.ts";
 import { AdminHttp } from "../../node/base/network/admin-http.ts";
+import { isConfinedToMachine, refuseClearText } from "../../node/base/network/clear-text.ts";
 import type { OptionValues } from "../../node/base/options.ts";
 import { InnerTls } from "../../node/base/tls/inner-tls.ts";
 import type { NodeId } from "../../node/meta/ids.ts";
@@ -25,7 +26,7 @@ import type { archiverOptions } from "./archiver-options.ts";
 
 type ClusterClientOptions = Pick<
   OptionValues<typeof archiverOptions>,
-  "managers" | "secretFile" | "innerTlsDir" | "host" | "httpPort" | "logLevel"
+  "managers" | "secretFile" | "innerTlsDir" | "trustedNetwork" | "host" | "httpPort" | "logLevel"
 >;
 
 type Links = PeerLinkEvents & Pick<PeerPoolDeps, "handlers">;
@@ -43,10 +44,11 @@ export class ClusterClient implements Service {
   #pool: PeerPool | undefined;
   #dials = true;
 
-  /** @throws OperatingError `InvalidOption` without managers. */
+  /** @throws OperatingError `InvalidOption` without managers, or if their traffic would leave the machine unencrypted. */
   constructor(role: "archiver" | "replicator", options: ClusterClientOptions) {
     if (options.managers.length === 0)
       throw new OperatingError("InvalidOption", "give the managers' URLs with --managers");
+    refuseClearText(options, { "--managers": options.managers });
     this.#role = role;
     this.#options = options;
     this.logger = createLogger({ level: options.logLevel, fields: { process: role } });
@@ -91,7 +93,8 @@ export class ClusterClient implements Service {
       const identity = { cluster: topology.clusterId, node: randomBytes(16).toString("hex") as NodeId };
       const wiring = { random: Math.random, atTurnEnd: queueMicrotask, handlers: links.handlers, listeners: [links] };
       const access = { secret: createPeerSecret(this.#secret), tls: this.#tls };
-      this.#pool = new PeerPool({ identity }, { clock: this.clock, logger: this.logger, ...access, ...wiring });
+      const options = { identity, isConfined: isConfinedToMachine(this.#options) };
+      this.#pool = new PeerPool(options, { clock: this.clock, logger: this.logger, ...access, ...wiring });
       void this.#pool.start();
     }
     this.#pool.apply(topology);

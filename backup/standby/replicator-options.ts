@@ -3,7 +3,7 @@
 import type { OptionTable } from "../../node/base/options.ts";
 import { archiverOptions } from "../archiver/archiver-options.ts";
 
-const { managers, secretFile, innerTlsDir, host, httpPort, logLevel } = archiverOptions;
+const { managers, secretFile, innerTlsDir, trustedNetwork, host, httpPort, logLevel } = archiverOptions;
 const { url, endpoint, region, addressingStyle, caFile } = archiverOptions;
 
 export const replicatorOptions = {
@@ -28,6 +28,7 @@ export const replicatorOptions = {
   managers,
   secretFile,
   innerTlsDir,
+  trustedNetwork,
   host,
   httpPort,
   logLevel,

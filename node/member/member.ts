@@ -9,6 +9,7 @@ import { OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import type { Metrics } from "../base/metrics.ts";
+import { isConfinedToMachine, refuseClearText } from "../base/network/clear-text.ts";
 import { HttpClient } from "../base/network/http-client.ts";
 import { measureCoreWaitMs } from "../base/process/core-wait.ts";
 import { InnerTls } from "../base/tls/inner-tls.ts";
@@ -146,15 +147,16 @@ export class Member {
     await this.#startPeering({ plane, agent, proof: { secret, tls }, cluster, self: directory.identity.node });
   }
 
-  /** Loads the certificates for internal TLS. Returns undefined if internal TLS is off. */
+  /** Loads the certificates for internal TLS. Returns undefined if internal TLS is off and may be. */
   async #startTls(): Promise<InnerTls | undefined> {
-    const { innerTlsDir, managers } = this.#options;
+    const { innerTlsDir, managers, host, announceHost } = this.#options;
     const [scheme, when] = innerTlsDir === "" ? ["http://", "without"] : ["https://", "with"];
     const wrong = managers.find((url) => !url.startsWith(scheme));
     if (wrong !== undefined) {
       const text = `--managers ${wrong}: ${when} --inner-tls-dir, manager URLs must start with ${scheme}`;
       throw new OperatingError("InvalidOption", text);
     }
+    refuseClearText(this.#options, { "--managers": managers, "--host": [host], "--announce-host": [announceHost] });
     if (innerTlsDir === "") return undefined;
     const tls = new InnerTls(innerTlsDir, { clock: this.#node.clock, logger: this.#node.log });
     tls.observe(this.#node.metrics);
@@ -178,7 +180,13 @@ export class Member {
     plane.replicas.warming.isEnabled = this.#options.handOverCache === "warm";
     const manager = new LeadershipCalls(agent, this.#node.clock, this.#node.log);
     const peering = new Peering(
-      { identity: { cluster, node: self }, host, port: peerPort, secret },
+      {
+        identity: { cluster, node: self },
+        host,
+        port: peerPort,
+        secret,
+        isConfined: isConfinedToMachine(this.#options),
+      },
       {
         clock: this.#node.clock,
         logger: this.#node.log,

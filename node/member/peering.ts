@@ -39,6 +39,8 @@ export interface PeeringOptions {
   /** The cluster secret. A peer must know it to open a link. */
   readonly secret: string | SecretSource;
   readonly limits?: PeerLinkLimits;
+  /** Whether links to and from other machines are refused (base/network/clear-text.ts). */
+  readonly isConfined?: boolean;
 }
 
 export interface PeeringDeps extends Omit<ReplicationDeps, "self" | "onRoles" | "onSkipped"> {
@@ -96,7 +98,11 @@ export class Peering implements Service {
     this.replication.setChanges.owed.blocked.probe = isBlockedByCommand;
     const windows = new SharedWindows(() => WINDOWS_SHARE * deps.calls.memory.capacityBytes);
     const shared = { clock, logger, secret, tls: deps.tls, windows, explainsSilence };
-    const linkOptions = { identity, ...(limits === undefined ? {} : { limits }) };
+    const linkOptions = {
+      identity,
+      isConfined: options.isConfined ?? false,
+      ...(limits === undefined ? {} : { limits }),
+    };
     this.#pool = new PeerPool(linkOptions, {
       ...shared,
       random,

@@ -7,6 +7,7 @@
  * Ports and names are announced to other processes, and `cacheBytes` sizes the cache's parts.
  */
 
+import { TRUSTED_NETWORK } from "../base/network/clear-text.ts";
 import { LOG_LEVEL, type OptionTable, type OptionValues } from "../base/options.ts";
 import { AUTOMATIC_IO_THREADS } from "../base/process/io-threads.ts";
 import { DEFAULT_CACHE_BYTES, LEAST_CACHE_BYTES } from "../base/process/memory-limit.ts";
@@ -89,13 +90,14 @@ export const nodeOptions = {
   protectedMode: {
     kind: "flag",
     default: true,
-    help: "a standalone node without a password accepts only local clients; off for data directories created by 0.1.0",
+    help: "a standalone node without a password accepts only local clients",
   },
   innerTlsDir: {
     kind: "text",
     default: "",
     help: "directory with ca.crt, tls.crt and tls.key for internal TLS to peers and managers; none: plain TCP and HTTP",
   },
+  trustedNetwork: TRUSTED_NETWORK,
   tlsMode: {
     kind: "choice",
     default: "disabled",

@@ -15,6 +15,7 @@ import { type Clock, every, type Timer } from "../base/clock.ts";
 import { codeOf } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
+import { CLEAR_TEXT_REFUSAL, leavesMachine } from "../base/network/clear-text.ts";
 import { measureRoundTripMs, readTcpCounters } from "../base/network/tcp-counters.ts";
 import type { TlsSource } from "../base/tls/credentials.ts";
 import { explainFailure } from "../base/tls/failures.ts";
@@ -43,6 +44,8 @@ export interface PeerIdentity {
 export interface PeerPoolOptions {
   readonly identity: PeerIdentity;
   readonly limits?: PeerLinkLimits;
+  /** Whether links to other machines are refused (base/network/clear-text.ts). */
+  readonly isConfined?: boolean;
   /**
    * The delay between attempts to connect. The default grows from 50 ms to 2 s, so that a restarted peer is found quickly and
    * retrying a dead one is cheap.
@@ -226,6 +229,7 @@ export class PeerPool implements Service {
     peer.timer = clock.after(CONNECT_MS, () => fail("the connection attempt timed out", TIMED_OUT));
     socket.on("error", (error) => fail(explainFailure(error), codeOf(error)));
     socket.once(this.#deps.tls === undefined ? "connect" : "secureConnect", () => {
+      if (this.#options.isConfined && leavesMachine(socket)) fail(CLEAR_TEXT_REFUSAL);
       if (peer.socket !== socket) return;
       peer.timer?.cancel();
       peer.socket = undefined;

@@ -10,6 +10,7 @@ import type { Clock } from "../base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
+import { CLEAR_TEXT_REFUSAL, leavesMachine } from "../base/network/clear-text.ts";
 import { hostPort, socketAddress } from "../base/network/host-port.ts";
 import { TlsAcceptor } from "../base/tls/acceptor.ts";
 import type { TlsSource } from "../base/tls/credentials.ts";
@@ -35,6 +36,8 @@ export interface PeerServerOptions {
   /** 0: any free port. */
   readonly port: number;
   readonly limits?: PeerLinkLimits;
+  /** Whether links from other machines are refused (base/network/clear-text.ts). */
+  readonly isConfined?: boolean;
 }
 
 export interface PeerServerDeps {
@@ -145,7 +148,11 @@ export class PeerServer implements Service {
     const acceptor = this.#acceptor;
     const unprovedCount = this.#links.size - this.#byNode.size + (acceptor?.pendingCount ?? 0);
     if (unprovedCount >= MAX_UNPROVED) socket.destroy();
-    else if (acceptor === undefined) this.#greet(socket, undefined);
+    else if (this.#options.isConfined && leavesMachine(socket)) {
+      const from = socketAddress(socket.remoteAddress, socket.remotePort);
+      this.#deps.logger.warn({ from, reason: CLEAR_TEXT_REFUSAL }, "refused a peer connection");
+      socket.destroy();
+    } else if (acceptor === undefined) this.#greet(socket, undefined);
     else acceptor.accept(socket);
   }
 

@@ -43,6 +43,8 @@ export interface ManagerOptions {
   readonly host: string;
   /** The API's port, normally 9230. With 0, any free port is used. */
   readonly port: number;
+  /** Whether API calls from other machines are refused (base/network/clear-text.ts). */
+  readonly isConfined?: boolean;
   /**
    * The URL at which others reach this manager, such as `https://demo-manager-0.demo-manager:9230`.
    * By default it is built from `host` (or this machine's name) and the port.

@@ -14,6 +14,7 @@ const FAULT_STATUS = {
   ProofWrong: 401,
   ChallengeStale: 401,
   CertificateRefused: 403,
+  ClearTextRefused: 403,
   ReadOnly: 403,
   NotFound: 404,
   MethodNotAllowed: 405,

@@ -28,6 +28,7 @@ import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts"
 import type { Service } from "../../../node/base/lifecycle.ts";
 import type { Logger } from "../../../node/base/log.ts";
 import type { Metrics } from "../../../node/base/metrics.ts";
+import { CLEAR_TEXT_REFUSAL, leavesMachine } from "../../../node/base/network/clear-text.ts";
 import { hostPort, socketAddress } from "../../../node/base/network/host-port.ts";
 import { createServer } from "../../../node/base/network/node-http.ts";
 import { listenerSettings, type TlsSource } from "../../../node/base/tls/credentials.ts";
@@ -46,6 +47,8 @@ export interface ApiServerOptions {
   readonly host: string;
   /** The port to listen on, or 0 for any free port. */
   readonly port: number;
+  /** Whether API calls from other machines are refused (base/network/clear-text.ts). */
+  readonly isConfined?: boolean;
   /**
    * The accepted cluster secrets: normally one, and two during a rotation.
    * A caller authenticates with a secret or with the read-only token derived from it.
@@ -236,6 +239,8 @@ export class ApiServer implements Service {
   /** Serves a path that needs authentication. */
   async #serve(c: Context<ApiEnv>, target: Target): Promise<Response> {
     const { incoming } = c.env;
+    if (this.#options.isConfined && leavesMachine(incoming.socket))
+      return respond(fault("ClearTextRefused", CLEAR_TEXT_REFUSAL), CLOSE);
     // Refuse an unauthenticated request without buffering its body.
     if (incoming.headers[PROOF_HEADERS.proof] === undefined)
       return respond(fault("ProofMissing", FAULT_TEXTS.ProofMissing));

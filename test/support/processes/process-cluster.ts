@@ -177,10 +177,12 @@ export class ProcessCluster {
   }
 
   #start(launcher: readonly string[], args: readonly (readonly string[])[], options: StartOptions): PikaProcess {
-    const { program = this.#options.program ?? PIKA, setup, ...rest } = options;
+    const { program = this.#options.program ?? PIKA, setup, environment } = options;
     const shell = setup === undefined ? [] : ["sh", "-c", `${setup}; exec "$0" "$@"`];
     const line = [launcher, shell, program].flat() as [string, ...string[]];
-    const process = new PikaProcess(args.flat(), { ...rest, program: line });
+    // Emulated machines are remote to each other. Use the variable, because a released program would refuse the unknown flag.
+    const trust = this.#options.machines && { PIKA_TRUSTED_NETWORK: "true" };
+    const process = new PikaProcess(args.flat(), { program: line, environment: { ...trust, ...environment } });
     this.#processes.push(process);
     return process;
   }

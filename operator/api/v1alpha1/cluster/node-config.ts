@@ -28,6 +28,7 @@ const OWN_OPTIONS: ReadonlySet<string> = new Set([
   "managers",
   "secretFile",
   "innerTlsDir",
+  "trustedNetwork",
   "tlsDir",
   "tlsMode",
   "tlsClientCaFile",
