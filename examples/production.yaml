@@ -121,8 +121,6 @@ spec:
   clusterRef:
     name: main
   tableName: default
-  # Transactions and scripts can use any keys, as in one Redis. Choose Spread for a table that outgrows one node.
-  leaders: Together
   slots: 256
   replicas: 3
   passwordSecretRef:
@@ -138,6 +136,9 @@ metadata:
 spec:
   clusterRef:
     name: main
+  # By default, one node leads a table, and it answers as one Redis. Spread lets it outgrow that node, but the keys of a
+  # transaction or script then need the same {hash tag}. You can add this line later.
+  leaders: Spread
   slots: 256
   replicas: 3
   # By default, a write is acknowledged once the leader has synced it and the in-sync followers have it. This field also
@@ -159,7 +160,6 @@ spec:
   clusterRef:
     name: main
   consistency: Consistent
-  leaders: Together
   slots: 64
   replicas: 3
   passwordSecretRef:

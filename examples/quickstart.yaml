@@ -21,12 +21,10 @@ spec:
   clusterRef:
     name: demo
   tableName: default
-  # One node leads all slots, so transactions and scripts can use any keys, as in one Redis.
-  leaders: Together
   # It reports Redis 7.4, which client-side caching in redis-py and Jedis needs.
   redisVersion: "7.4"
 ---
-# A separate keyspace with a password. Its leaders are spread over all nodes:  redis-cli --user orders --pass quick-start-only
+# A separate keyspace with a password:  redis-cli --user orders --pass quick-start-only
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata:
@@ -34,6 +32,9 @@ metadata:
 spec:
   clusterRef:
     name: demo
+  # By default, one node leads a table, and it answers as one Redis. Spread lets it outgrow that node, but the keys of a
+  # transaction or script then need the same {hash tag}.
+  leaders: Spread
   slots: 16
   replicas: 2
   passwordSecretRef:

@@ -19,7 +19,7 @@ import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import { type Lane, RoutedServer } from "../../operator/redis/routed-server.ts";
 import { formatKeys } from "../../operator/redis/writer/progress.ts";
 import { describeEvictionRisk, describeFull, parseRoom } from "../../operator/redis/writer/target-room.ts";
-import type { FixedMoment } from "../archive/moments.ts";
+import type { FixedMoment, Moment } from "../archive/moments.ts";
 import { copySlots } from "./copy-slots.ts";
 import { describeExpired, describeLateOpening, MAX_SHIFT_LOSS_MS } from "./core/expiries.ts";
 import { describeMissingUsers } from "./core/notices.ts";
@@ -115,9 +115,7 @@ class Restore {
       const source = await this.#plan(found);
       const { moment } = source.plan;
       if (lane === undefined || this.#request.dryRun) return output.line("dry run: nothing was written");
-      // The managers close only a table whose count is 0. An approximate table that was emptied key by key must correct it first.
-      if (found === undefined && !lane.target.isGated)
-        await this.#awaitCounts(() => this.#insist(lane, () => countKeys(lane)));
+      if (found === undefined) await this.#prepareEmpty(lane, moment);
       const journal = await this.#takeJournal(lane, moment, found);
       this.#chooseStart(journal, lane.target.nowMs());
       await this.#copy(lane, source, journal);
@@ -198,6 +196,18 @@ class Restore {
     const totals = { totalSlots: plan.slots.length, totalBytes: baseBytes + logBytes };
     Object.assign(this.#status, { timeMs: plan.moment.timeMs, ...totals });
     return source;
+  }
+
+  /** Runs before the first write. A table that `spec.restore` has closed learns its source's `leaders`, and may be placed again. */
+  async #prepareEmpty(lane: Lane, { table }: Moment): Promise<void> {
+    const { isGated } = lane.target;
+    if (isGated && table.leaders !== "Together") return;
+    // The managers close or replace only a table whose count is 0. An approximate table that was emptied must correct it first.
+    await this.#awaitCounts(() => this.#insist(lane, () => countKeys(lane)));
+    if (!isGated) return;
+    await this.#insist(lane, () => report(lane, "REPORT", { ...this.#status.toReport(), leaders: "Together" }));
+    // Reconnect and look up the leaders again.
+    lane.target.noteFailure();
   }
 
   async #takeJournal(lane: Lane, moment: FixedMoment, found: FoundJournal | undefined): Promise<Journal> {

@@ -23,6 +23,7 @@ tables:
   default:
     spec:
       # One node leads all slots, so transactions and scripts can use any keys, as in one Redis.
+      # Set Spread if the table outgrows that node.
       leaders: Together
       redisVersion: "7.4"
       # A write is on disk and on the followers before its reply. A cache can skip that wait:

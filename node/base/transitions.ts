@@ -45,6 +45,8 @@ export const TRANSITIONS = [
    * 0.7.0 drops that field, and removes the password of a table whose spec has none.
    */
   { name: "declaredAccess", introducedIn: "0.8.0" },
+  /** The spec of an unfinished restore names `leaders: Spread`, or else follows its source. 0.7.0 would not store that change alone. */
+  { name: "restoreFollowsLeaders", introducedIn: "0.8.0" },
 ] as const;
 
 export type Transition = (typeof TRANSITIONS)[number]["name"];

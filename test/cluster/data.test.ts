@@ -344,7 +344,7 @@ describe.runIf(hasAny)("on a full Kubernetes cluster", () => {
       const pods = ["demo-etcd-0", "demo-etcd-2"];
       await place.wait("three members", areReady);
       const before = await Promise.all(pods.map((pod) => place.pod(pod)));
-      const spec = { clusterRef: { name: "demo" }, slots: 8, replicas: 2 };
+      const spec = { clusterRef: { name: "demo" }, slots: 8, replicas: 2, leaders: "Spread" };
       await place.apply({ apiVersion: API, kind: "PikaTable", metadata: { name: "amid" }, spec });
       await own().killInPods(
         "etcd",

@@ -49,7 +49,7 @@ async function findBusiestLeader(): Promise<string> {
 test("if a leader loses its database after a clean shutdown, followers take over at the restart and lose no write", {
   timeout: 240_000,
 }, async () => {
-  const started = await cluster.up(cluster.writeManifest(MANIFEST));
+  const started = await cluster.up(cluster.writeManifest(MANIFEST, "Together"));
   expect(started).toMatchObject({ code: 0, stdout: expect.stringMatching(/table orders: .*asynchronous/) });
   await inEachTable((redis, key) => redis.set(key, key));
   expect(await cluster.down()).toMatchObject({ code: 0 });

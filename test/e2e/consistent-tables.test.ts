@@ -20,8 +20,8 @@ function writeManifest(fieldsOfDefault: string): string {
   const documents = [
     `{${head}: PikaCluster, metadata: {name: votes}, spec: {nodes: {replicas: 3}, failover: {detectionSeconds: ${PAUSED_DETECTION_SECONDS}}}}`,
     table("ledger", "consistency: Consistent, leaders: Together"),
-    table("stock", "consistency: Consistent"),
-    table("default", fieldsOfDefault),
+    table("stock", "consistency: Consistent, leaders: Spread"),
+    table("default", `leaders: Spread, ${fieldsOfDefault}`),
   ];
   return cluster.write("cluster.yaml", documents.join("\n---\n"));
 }

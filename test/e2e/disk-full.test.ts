@@ -183,7 +183,7 @@ spec:
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata: {name: default}
-spec: {clusterRef: {name: full}, slots: 4, replicas: 3}
+spec: {clusterRef: {name: full}, slots: 4, replicas: 3, leaders: Spread}
 `,
     );
     expect(await cluster.up(file)).toMatchObject({ code: 0, stderr: "" });

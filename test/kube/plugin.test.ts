@@ -25,7 +25,12 @@ function cluster(name: string, nodes: object = {}): Manifest {
 function shop(): Manifest[] {
   const sidecars = [{ name: "agent", image: "localhost/agent", args: ["--token=planted-argument"] }];
   const podTemplate = { env: [{ name: "LICENCE", value: "planted-variable" }], sidecars };
-  const spec = { clusterRef: { name: "shop" }, slots: 4, passwordSecretRef: { name: "orders", key: "password" } };
+  const spec = {
+    clusterRef: { name: "shop" },
+    slots: 4,
+    leaders: "Spread",
+    passwordSecretRef: { name: "orders", key: "password" },
+  };
   const metadata = { name: "orders", annotations: { "example.com/note": "planted-annotation" } };
   const secret = { apiVersion: "v1", kind: "Secret", metadata, stringData: { password: "planted-password" } };
   return [cluster("shop", { podTemplate }), { apiVersion: API, kind: "PikaTable", metadata, spec }, secret];

@@ -43,7 +43,7 @@ function writeQuickstart(replicas: number): string {
     one.toJS(),
   );
   objects.find(({ kind }) => kind === "PikaCluster").spec.nodes = { replicas, config: { cacheBytes } };
-  return cluster.writeManifest(objects.map((object) => JSON.stringify(object)).join("\n---\n"));
+  return cluster.writeManifest(objects.map((object) => JSON.stringify(object)).join("\n---\n"), "Together");
 }
 
 async function connect(table: string): Promise<RespClient> {

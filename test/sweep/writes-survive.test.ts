@@ -37,22 +37,22 @@ spec: {nodes: {replicas: ${NODES.length}, config: {cacheBytes: 8Mi}}}
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata: {name: default}
-spec: {clusterRef: {name: survive}, slots: 16, replicas: 2}
+spec: {clusterRef: {name: survive}, leaders: Spread, slots: 16, replicas: 2}
 ---
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata: {name: guarded}
-spec: {clusterRef: {name: survive}, slots: 4, replicas: 3, minInSyncReplicas: 1}
+spec: {clusterRef: {name: survive}, leaders: Spread, slots: 4, replicas: 3, minInSyncReplicas: 1}
 ---
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata: {name: single}
-spec: {clusterRef: {name: survive}, slots: 4, replicas: 1}
+spec: {clusterRef: {name: survive}, leaders: Spread, slots: 4, replicas: 1}
 ---
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata: {name: cache}
-spec: {clusterRef: {name: survive}, slots: 4, replicas: 2, replication: Asynchronous}
+spec: {clusterRef: {name: survive}, leaders: Spread, slots: 4, replicas: 2, replication: Asynchronous}
 `,
   );
   for (const node of NODES) {

@@ -175,6 +175,8 @@ export const restoreProgressSchema = z.object({
   keyCount: countSchema,
   bytesPerSecond: countSchema,
   secondsLeft: countSchema.optional(),
+  /** The source's `leaders`, if it is Together. Only a separate report before the first write has it. 0.7.0 ignores it. */
+  leaders: z.literal("Together").optional(),
   /** Why the restore has stopped. */
   problem: z.object({ reason: clientText(MAX_REASON_LENGTH), message: clientText(MAX_PROBLEM_LENGTH) }).optional(),
 });

@@ -394,7 +394,7 @@ export const tableSpecSchema = z.object({
   replication: z.enum(["Synchronous", "Asynchronous"]).optional(),
   /** How many followers must have a write before it is acknowledged. The default is 0. */
   minInSyncReplicas: minInSyncSchema.optional(),
-  /** `leaders` defaults to Spread, and `placement` to all nodes. */
+  /** `leaders` defaults to Spread, or to the source's value during `restore`. `placement` defaults to all nodes. */
   leaders: z.enum(["Spread", "Together"]).optional(),
   placement: tablePlacementSchema.optional(),
   /** Creates the table as the target of a restore, so that it refuses clients until the restore ends. */

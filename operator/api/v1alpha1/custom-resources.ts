@@ -196,6 +196,7 @@ const PIKA_TABLE: Resource = {
       priority: 1,
     },
     MESSAGE,
+    { name: "Leaders", type: "string", jsonPath: ".status.leaders", description: "Together or Spread." },
   ],
 };
 

@@ -28,6 +28,7 @@ import { findReplicationFault, TWO_REPLICAS_FAULT } from "./table/consistency.ts
 import { tableDeliverTo, userDeliverTo } from "./table/delivery.ts";
 import { DEFAULT_SLOTS, findDistributionFault } from "./table/distribution.ts";
 import { findKeyCountFault } from "./table/key-count.ts";
+import { LEADERS } from "./table/leaders.ts";
 import { findStandbyFaults, replicaOfSpec, STANDBY_SPEC_RULES } from "./table/replica-of.ts";
 import {
   EVICTION_NEEDS_LIMIT,
@@ -259,10 +260,10 @@ export const tableSpec = z
         "If true, all nodes refuse writes with a READONLY error. The condition ReadOnly says when that is in force. Keys still expire. It can be changed. Defaults to false.",
       ),
     leaders: z
-      .enum(["Spread", "Together"])
+      .enum(LEADERS)
       .optional()
       .describe(
-        "Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader. Defaults to Spread. It can be changed unless the table is consistent.",
+        "Together gives all slots one leader, so commands over any keys are atomic, as in one Redis. Spread distributes the slots over all nodes, for a table that outgrows one. A new table defaults to Together, to Spread with clientRouting Redirect or distribution Range, and to its source's value with restore or replicaOf. If unset, an existing table keeps its value. It can be changed unless the table is consistent.",
       ),
     placement: z
       .strictObject({

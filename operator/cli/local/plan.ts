@@ -73,11 +73,6 @@ export interface LocalTable extends ReturnType<typeof tablePlacementOf>, KeyLayo
   readonly restoreSource?: RestoreSource;
   readonly standby?: LocalStandby;
   /**
-   * Set if the manifest explicitly says `leaders: Spread`. This matters for a promoted standby: if its manifest omits `leaders`,
-   * it keeps the setting of its source table instead.
-   */
-  readonly statesSpread?: true;
-  /**
    * Set if the manifest explicitly says `orderedKeys: false`. This matters for a promoted standby: if its manifest omits
    * `orderedKeys`, it keeps the setting of its source table instead.
    */
@@ -368,7 +363,6 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
       ...(restore && { restore }),
       ...(spec.restore && { restoreSource: sourceOfRestore(spec.restore, nameOfTable(located.object)) }),
       ...(standby && { standby }),
-      ...(spec.leaders === "Spread" && { statesSpread: true }),
       ...(spec.orderedKeys === false && { statesUnordered: true }),
       ...(confirmation !== undefined && { confirmation }),
     },

@@ -8,6 +8,7 @@ import type { PutTableRequest, TableReply, TableSpec } from "../../../node/meta/
 import { modeFieldsOf } from "../../api/v1alpha1/table/consistency.ts";
 import { keyLayoutOf } from "../../api/v1alpha1/table/distribution.ts";
 import { findQuotaHold, type SizedTable } from "../../api/v1alpha1/table/eviction-guard.ts";
+import { withLeaders } from "../../api/v1alpha1/table/leaders.ts";
 import { tablePlacementOf } from "../../api/v1alpha1/table/placement.ts";
 import { isDeclared } from "../../api/v1alpha1/table/standby-spec.ts";
 import { declareLocalStandby, waitsForPromotion } from "../standby/standby-declaration.ts";
@@ -79,7 +80,7 @@ export class LocalTables {
       .map((table) => {
         const { name, restoreSource } = table;
         const held = applyHold(specOfTable(table, this.#deps.hashPassword), holds.get(name));
-        const spec = declareLocalStandby(held.spec, table, before.get(name));
+        const spec = declareLocalStandby(withLeaders(held.spec, before.get(name)), table, before.get(name));
         return { name, ...held, spec, ...(restoreSource && { restoreSource }) };
       })
       .filter(({ name, spec, heldQuota, restoreSource }) => {
@@ -150,7 +151,7 @@ export class LocalTables {
   }
 }
 
-/** Builds the table spec that is sent to the manager. For a standby, pass the result through `declareLocalStandby`. */
+/** Builds the table spec that is sent to the manager. Pass the result through `withLeaders` and `declareLocalStandby`. */
 export function specOfTable(table: LocalTable, hashPassword: (password: string) => string): TableSpec {
   const { replicas, clientRouting, password } = table;
   const passwordHashes = hashPasswords([password, table.previousPassword], hashPassword);

@@ -12,8 +12,7 @@ type KnownTable = Pick<TableReply, "spec" | "standby">;
 
 /** Adjusts the ordinary table spec `wanted` for a current or former standby. For any other table, returns `wanted` unchanged. */
 export function declareLocalStandby(wanted: TableSpec, table: LocalTable, known: KnownTable | undefined): TableSpec {
-  const leaders = table.statesSpread ? "Spread" : table.leaders;
-  const { shape, replicaOf } = table.standby?.plan ?? standbyPlanOf({ ...table, leaders }, table.name);
+  const { shape, replicaOf } = table.standby?.plan ?? standbyPlanOf(table, table.name);
   const plan = {
     shape,
     statesUnordered: table.statesUnordered,

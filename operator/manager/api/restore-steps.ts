@@ -11,6 +11,7 @@ import {
   restoreStateOf,
   withRestoreStep,
 } from "../backup/core/marks.ts";
+import { followsSource, replaceWithTogether } from "../backup/core/source-leaders.ts";
 import { memberIds, type TableRecord } from "../core/cluster-state.ts";
 import { countSlots } from "../core/status.ts";
 import type { NodeObservation } from "../heartbeats.ts";
@@ -26,6 +27,7 @@ const POLL_MS = 25;
 export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): Promise<ApiReply> {
   const { session, state } = call;
   const record = state.tables.get(step.table);
+  if (step.action === "report" && step.progress?.leaders) return await followTogetherSource(call, record);
   if (record === undefined) return fault("NotFound", "the table was deleted");
   const refusal = await findRefusal(call, record, step);
   if (refusal !== undefined) return refusal;
@@ -43,6 +45,22 @@ export async function answerRestoreStep(call: WaitingCall, step: RestoreStep): P
   const isApplied = !isSeenByNodes || (await waitForNodes(call, ({ knownEpoch }) => knownEpoch >= next.epoch));
   const reply: RestoreStepReply = { state: restoreStateOf(changed), isApplied };
   return answer(awaitsRestore(changed) ? { ...reply, isDeclared: true } : reply);
+}
+
+/** Handles the report that the source is `Together`. It answers once the nodes have the table that the restore is to fill. */
+async function followTogetherSource(call: WaitingCall, record: TableRecord | undefined): Promise<ApiReply> {
+  const { session } = call;
+  // An earlier attempt may have replaced the table. The restore must then log in again.
+  if (record === undefined) return fault("ManagerSettling", "the table was replaced or deleted");
+  if (followsSource(record)) {
+    const refusal = await refuseIfFilled(call, record);
+    if (refusal !== undefined) return refusal;
+    await session.change((current) => replaceWithTogether(current, record.table.id));
+    await session.plan();
+  }
+  const { epoch } = session.state ?? call.state;
+  const isApplied = await waitForNodes(call, ({ knownEpoch }) => knownEpoch >= epoch);
+  return answer({ state: restoreStateOf(record), isApplied } satisfies RestoreStepReply);
 }
 
 function changeOf(
@@ -88,7 +106,8 @@ async function refuseIfFilled(call: WaitingCall, { table }: TableRecord): Promis
   const isFresh = await waitForHeartbeats(call);
   const state = session.state ?? call.state;
   const record = state.tables.get(table.id);
-  if (record === undefined || record.table.isRestoring) return undefined;
+  // Another request may have deleted or closed the table meanwhile.
+  if (record === undefined || (record.table.isRestoring && !table.isRestoring)) return undefined;
   const keys = session.loads().get(table.id)?.keys ?? 0;
   if (isFresh && keys > 0) {
     const caveat = table.keyCount ? ". Its count is approximate: if you have deleted all keys, send FLUSHALL" : "";

@@ -27,6 +27,7 @@ import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../api/v
 import { findKeyCountChange, findKeyCountFault } from "../../api/v1alpha1/table/key-count.ts";
 import { EVICTION_NEEDS_LIMIT } from "../../api/v1alpha1/table/rules.ts";
 import { acceptRestoreSpec, markTables } from "../backup/core/marks.ts";
+import { withSourceLeaders } from "../backup/core/source-leaders.ts";
 import { consensusOf } from "../consensus/core/majorities.ts";
 import { confirmDeclaration } from "../recovery/core/stale-declarations.ts";
 import { findStandbyFault, withStandbyShape } from "../standby/core/standby-spec.ts";
@@ -145,7 +146,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   const current = findTable(stored, name);
   const state = current === undefined ? stored : confirmDeclaration(stored, current.table.id);
   const { owner, generation } = request;
-  const requested = withStandbyShape(request.spec, current?.spec);
+  const requested = withStandbyShape(withSourceLeaders(request.spec, current), current?.spec);
   const spec = withKeptPassword(toStoredSpec(requested), current?.spec);
   const ofStandby = findStandbyFault(spec, current);
   if (ofStandby) return { ok: false, fault: ofStandby };
@@ -181,6 +182,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
     generation === current.generation &&
     spec.restore === current.spec.restore &&
     spec.replication === current.spec.replication &&
+    spec.leaders === current.spec.leaders &&
     spec.access === current.spec.access &&
     isSameData(spec.replicaOf, current.spec.replicaOf) &&
     isSameData(sourced.restoreSource, current.restoreSource) &&

@@ -125,7 +125,13 @@ async function measure(gigabytes: number): Promise<Measured> {
 export function writeManifest(cluster: LocalClusterProcess, archive?: ArchiveLocation, clone?: object): string {
   const document = (kind: string, name: string, spec: object) =>
     JSON.stringify({ apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec });
-  const table = { clusterRef: { name: "bench" }, slots: 16, replicas: 1, replication: "Asynchronous" };
+  const table = {
+    clusterRef: { name: "bench" },
+    slots: 16,
+    replicas: 1,
+    leaders: "Spread",
+    replication: "Asynchronous",
+  };
   const { url, endpoint, region } = archive ?? {};
   const backup = archive && { url, endpoint, region, tables: ["default"] };
   const documents = [

@@ -24,6 +24,7 @@ export interface ClusterShape {
   /** The memory limit of each node, such as `640Mi`. Defaults to the node's share of the machine's memory. */
   readonly memory?: string | undefined;
   readonly maxClients?: number;
+  /** Defaults to Spread. */
   readonly leaders?: "Together";
   readonly consistency?: "Consistent";
   /** Whether the tables keep the default mode. Otherwise they are asynchronous, like the rivals and the earlier releases. */

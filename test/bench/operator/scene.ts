@@ -151,7 +151,12 @@ export class BenchScene {
       const apiVersion = "pika.io/v1alpha1";
       const cluster = { apiVersion, kind: "PikaCluster", metadata, spec: { nodes: { replicas: NODES } } };
       await this.#api.post(`${CUSTOM}/pikaclusters`, cluster);
-      const table = { apiVersion, kind: "PikaTable", metadata, spec: { clusterRef: { name: nameOf(index) } } };
+      const table = {
+        apiVersion,
+        kind: "PikaTable",
+        metadata,
+        spec: { clusterRef: { name: nameOf(index) }, leaders: "Spread" },
+      };
       await this.#api.post(`${CUSTOM}/pikatables`, table);
     });
     await waitFor(() => this.#areReady(), {

@@ -1,11 +1,14 @@
 /** Builds the manifests that tests apply. */
 
 import { base64 } from "../../support/operator/cluster-observations.ts";
+import { withNamedLeaders } from "../../support/processes/named-leaders.ts";
 
 /** The spec of a cluster with one node, one manager and one etcd member. */
 export const SMALL = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
 
-export function pikaResource<Spec extends object>(kind: string, name: string, spec: Spec) {
+/** A PikaTable is Spread by default here. */
+export function pikaResource<Spec extends object>(kind: string, name: string, stated: Spec) {
+  const spec = kind === "PikaTable" ? withNamedLeaders(stated) : stated;
   return { apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec };
 }
 

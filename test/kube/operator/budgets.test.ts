@@ -35,7 +35,7 @@ describe.runIf(hasControlPlane())("the nodes' disruption budget", { timeout: 200
       etcd: { managed: { replicas: 1, storage: { storageClassName: GROWING_CLASS } } },
       update,
     };
-    const table = { clusterRef: { name: "shop" }, slots: 4, replicas: 2 };
+    const table = { clusterRef: { name: "shop" }, slots: 4, replicas: 2, leaders: "Spread" };
     await place.apply([
       { apiVersion, kind: "PikaCluster", metadata: { name: "shop" }, spec },
       { apiVersion, kind: "PikaTable", metadata: { name: "orders" }, spec: table },

@@ -28,7 +28,12 @@ function cluster(nodeClass: string, etcdClass: string, members = 1): Manifest {
 }
 
 function table(name: string, spec: object): Manifest {
-  return { apiVersion, kind: "PikaTable", metadata: { name }, spec: { clusterRef: { name: "demo" }, ...spec } };
+  return {
+    apiVersion,
+    kind: "PikaTable",
+    metadata: { name },
+    spec: { clusterRef: { name: "demo" }, leaders: "Spread", ...spec },
+  };
 }
 
 async function untilClaim(place: OperatorPlace, pod: string, wanted: string): Promise<void> {

@@ -24,7 +24,7 @@ describe.runIf(hasControlPlane())("the operator", () => {
     place.kubelet.storageOf = (pod) => ({ engine: asksForRocks(pod) ? "RocksDB" : "LevelDB" });
     await place.operator({ release: RELEASE });
     const spec = { nodes: { replicas: 2 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
-    const table = { clusterRef: { name: "shop" }, slots: 4, replicas: 1 };
+    const table = { clusterRef: { name: "shop" }, slots: 4, replicas: 1, leaders: "Spread" };
     await place.apply([
       { apiVersion: API, kind: "PikaCluster", metadata: { name: "shop" }, spec },
       { apiVersion: API, kind: "PikaTable", metadata: { name: "orders" }, spec: table },

@@ -25,7 +25,7 @@ const PREFIX = "/pika/team/shared";
 /** Returns the manifests of a cluster with one node and one manager, and of one table. */
 function shop(name: string, external: object): Manifest[] {
   const spec = { nodes: { replicas: 1 }, manager: { replicas: 1 }, etcd: { external } };
-  const table = { clusterRef: { name }, slots: 4, replicas: 1 };
+  const table = { clusterRef: { name }, slots: 4, replicas: 1, leaders: "Spread" };
   return [
     { apiVersion: API, kind: "PikaCluster", metadata: { name }, spec },
     { apiVersion: API, kind: "PikaTable", metadata: { name: `${name}-orders` }, spec: table },

@@ -9,7 +9,7 @@ import { conditionOf } from "../ground/operator-ground.ts";
 
 const GIB = 2 ** 30;
 const SPEC = { nodes: { replicas: 2, maxReplicas: 3 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
-const TABLE = { clusterRef: { name: "demo" }, slots: 8, replicas: 1 };
+const TABLE = { clusterRef: { name: "demo" }, slots: 8, replicas: 1, leaders: "Spread" };
 
 describe.runIf(hasControlPlane())("maxReplicas", () => {
   const ground = useGround();

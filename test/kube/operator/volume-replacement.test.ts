@@ -88,7 +88,7 @@ describe.runIf(hasControlPlane() && hasHelm())("changing volumes", { concurrent:
     operators.set(place, await place.operator({ credentials: account.credentials }));
     const storage = { storageClassName: GROWING_CLASS };
     const spec = { nodes: { replicas: 1, storage }, manager: { replicas: 1 }, etcd: { managed: { storage } } };
-    const table = { clusterRef: { name: "demo" }, slots: 4, replicas: 1 };
+    const table = { clusterRef: { name: "demo" }, slots: 4, replicas: 1, leaders: "Spread" };
     await place.apply([
       { apiVersion, kind: "PikaCluster", metadata: { name: "demo" }, spec },
       { apiVersion, kind: "PikaTable", metadata: { name: "default" }, spec: table },

@@ -130,7 +130,7 @@ describe.runIf(hasControlPlane())("the operator's volumes", () => {
       manager: { replicas: 1 },
       etcd: { managed: { replicas: 1, storage: { size: "1Gi", storageClassName: GROWING_CLASS } } },
     };
-    const table = { clusterRef: { name: "demo" }, slots: 8, replicas: 1 };
+    const table = { clusterRef: { name: "demo" }, slots: 8, replicas: 1, leaders: "Spread" };
     await place.apply([
       { apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", metadata: { name: "demo" }, spec },
       { apiVersion: "pika.io/v1alpha1", kind: "PikaTable", metadata: { name: "default" }, spec: table },

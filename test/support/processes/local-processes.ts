@@ -7,10 +7,12 @@ import { parseAllDocuments } from "yaml";
 import { present } from "../../../node/base/assert.ts";
 import { codeOf } from "../../../node/base/errors.ts";
 import { isRunning, type ProcessMark } from "../../../node/base/process/process-mark.ts";
+import type { Leaders } from "../../../operator/api/v1alpha1/table/leaders.ts";
 import { type ClusterRecord, StateDirectory } from "../../../operator/cli/local/state-directory.ts";
 import { trackLogs } from "../runner/process-logs.ts";
 import { waitFor } from "../wait-for.ts";
 import { PATIENT_DETECTION_SECONDS } from "./detection.ts";
+import { withNamedLeaders } from "./named-leaders.ts";
 import { PikaProcess, type ProcessOptions } from "./pika-process.ts";
 import { type CommandResult, PIKA, run } from "./program.ts";
 
@@ -42,20 +44,26 @@ export class LocalProcesses {
     return path;
   }
 
-  /** Returns a manifest for this cluster. `tables` maps each table's name to its spec. */
+  /** Returns a manifest for this cluster. `tables` maps each table's name to its spec. They are Spread by default. */
   manifestOf(spec: object, tables: Readonly<Record<string, object>>): string {
     const object = (kind: string, name: string, own: object) =>
       JSON.stringify({ apiVersion: "pika.io/v1alpha1", kind, metadata: { name }, spec: own });
     const clusterRef = { name: this.cluster };
-    const others = Object.entries(tables).map(([name, table]) => object("PikaTable", name, { clusterRef, ...table }));
+    const others = Object.entries(tables).map(([name, table]) =>
+      object("PikaTable", name, { clusterRef, ...withNamedLeaders(table) }),
+    );
     return [object("PikaCluster", this.cluster, spec), ...others].join("\n---\n");
   }
 
-  /** Writes `cluster.yaml`. Unless the text sets `detectionSeconds`, it adds a long one, so that a slow node causes no failover. */
-  writeManifest(text: string): string {
+  /**
+   * Writes `cluster.yaml`. Unless the text sets `detectionSeconds`, it adds a long one, so that a slow node causes no failover.
+   * @param leaders the value for tables that name none. To test the product's default, use `write`.
+   */
+  writeManifest(text: string, leaders?: Leaders): string {
     const objects = parseAllDocuments(text).flatMap((document) => document.toJS() ?? []);
     for (const { kind, spec } of objects) {
       if (kind === "PikaCluster") spec.failover = { detectionSeconds: PATIENT_DETECTION_SECONDS, ...spec.failover };
+      if (kind === "PikaTable") Object.assign(spec, withNamedLeaders(spec, leaders));
     }
     return this.write("cluster.yaml", objects.map((object) => JSON.stringify(object)).join("\n---\n"));
   }

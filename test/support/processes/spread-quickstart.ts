@@ -5,5 +5,5 @@ import { join } from "node:path";
 
 export function spreadQuickstart(): string {
   const text = readFileSync(join(import.meta.dirname, "../../../examples/quickstart.yaml"), "utf8");
-  return text.replace("leaders: Together", "leaders: Spread");
+  return text.replace("  tableName: default\n", "$&  leaders: Spread\n");
 }

@@ -38,7 +38,7 @@ cp "$root/examples/quickstart.yaml" "$manifest"
 [ "$version" = 7.4 ] || sed -i '/redisVersion/d' "$manifest"
 if [ -n "${CONSISTENT:-}" ]; then
   [ "${NODE:=follower}" != other ] || { echo "every node holds a consistent table: NODE must be leader or follower" >&2; exit 2; }
-  sed -i 's/^  leaders: Together.*$/&\n  consistency: Consistent/' "$manifest"
+  sed -i 's/^  tableName: default$/&\n  consistency: Consistent/' "$manifest"
 fi
 NODE=${NODE:-other}
 # Allow a consistent table more time, because the suite sends one write at a time, and each write waits for a sync.

@@ -3,7 +3,7 @@
 import { CONFIRM_EVICTION } from "../../../operator/api/v1alpha1/table/eviction-guard.ts";
 import { INTERRUPTED, type Situation, type TablePromise, UNDISTURBED } from "../checks/promises.ts";
 import { askOnce } from "../clients/ask-once.ts";
-import { applyEdit, type Edit, type Setup, tableSettings } from "../plan/setup.ts";
+import { applyEdit, type Edit, type Setup, specOf, tableSettings } from "../plan/setup.ts";
 import type { Fault, Scene } from "./fault.ts";
 
 /**
@@ -65,7 +65,9 @@ export const SPEC_FAULTS = {
       await cluster.manager.deleteTable(name, { owner, generation });
       scene.forget(step.table);
       await scene.wait(step.delayMs);
-      await apply(scene);
+      // The workloads were chosen for the old table's `leaders`, which the new table might not get by default.
+      const value = specOf(cluster.setup, step.table).leaders ? undefined : cluster.setup.keptLeaders?.[step.table];
+      await apply(scene, applyEdit(cluster.setup, value && { table: step.table, path: "leaders", value }));
       load.resume();
     },
   },

@@ -162,7 +162,7 @@ export const TABLE_FIELDS: readonly Field[] = [
   { path: "replication", share: 0.4, edits: 6, draw: oneOf("Synchronous", "Asynchronous", "Asynchronous") },
   { path: "replicas", share: 0.7, edits: 3, draw: oneOf(1, 2, 2, 3, 3, 3, 3, 4) },
   { path: "minInSyncReplicas", share: 0.4, edits: 2, draw: oneOf(0, 1, 1, 1, 2) },
-  { path: "leaders", share: 0.7, edits: 3, draw: oneOf("Spread", "Together", "Together") },
+  { path: "leaders", share: 0.7, edits: 3, draw: oneOf("Spread", "Spread", "Together") },
   { path: "distribution", share: 0.5, edits: 0, draw: oneOf("Hash", "Range") },
   {
     path: "splitKeys",

@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import { pikaCluster } from "../../../operator/api/v1alpha1/pika-cluster.ts";
 import { nameOfTable, pikaTable } from "../../../operator/api/v1alpha1/pika-table.ts";
 import { declaredModeOf } from "../../../operator/api/v1alpha1/table/consistency.ts";
+import type { Leaders } from "../../../operator/api/v1alpha1/table/leaders.ts";
 
 export const CLUSTER = "swarm";
 export const ZONES = ["a", "b", "c"] as const;
@@ -22,6 +23,8 @@ export interface Setup {
   readonly cluster: Spec;
   /** The spec of each table, by the name of its PikaTable. */
   readonly tables: Readonly<Record<string, Spec>>;
+  /** The `leaders` that a table has kept through an edit. It applies instead of the default while the spec names none. */
+  readonly keptLeaders?: Readonly<Record<string, Leaders>>;
 }
 
 export interface Edit {
@@ -103,11 +106,25 @@ export function applyEdit(setup: Setup, edit: Edit | undefined): Setup {
   const spec = withField(Object.fromEntries(kept), path, value);
   // Only `access: Open` removes a password, and the two exclude each other.
   const isPassword = path === "passwordSecretRef" && !isDeepStrictEqual(spec, specOf(setup, table));
-  return withSpec(
+  const edited = withSpec(
     setup,
     table,
     isPassword ? withField(spec, "access", value === undefined ? "Open" : undefined) : spec,
   );
+  return table === undefined ? edited : keepLeaders(setup, edited, table);
+}
+
+/** Records the table's `leaders` from before an edit, unless the edited spec gives that value or names one. */
+function keepLeaders(setup: Setup, edited: Setup, table: string): Setup {
+  const leaders = leadersOf(setup, table);
+  const isGiven = specOf(edited, table).leaders !== undefined || leaders === leadersOf(edited, table);
+  return isGiven ? edited : { ...edited, keptLeaders: { ...setup.keptLeaders, [table]: leaders } };
+}
+
+function leadersOf(setup: Setup, table: string): Leaders {
+  const { leaders, clientRouting, distribution } = specOf(setup, table);
+  const byDefault = clientRouting === "Redirect" || distribution === "Range" ? "Spread" : "Together";
+  return (leaders as Leaders | undefined) ?? setup.keptLeaders?.[table] ?? byDefault;
 }
 
 function resource(kind: string, name: string, spec: Spec): object {
@@ -158,7 +175,7 @@ export function tableSettings(setup: Setup, table: string): TableSettings {
     minInSyncReplicas: spec.minInSyncReplicas ?? 0,
     isConsistent,
     isSynchronous: declaredModeOf(spec) === "Synchronous" && setup.cluster.featureLevel === undefined,
-    isTogether: spec.leaders === "Together",
+    isTogether: leadersOf(setup, table) === "Together",
     isRedirecting: spec.clientRouting === "Redirect",
     isStandalone: spec.clientRouting === "Standalone",
     isApproximate: spec.keyCount === "Approximate",

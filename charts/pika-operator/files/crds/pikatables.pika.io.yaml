@@ -97,6 +97,10 @@ spec:
           jsonPath: .status.conditions[?(@.type=="Ready")].message
           description: Message of the Ready condition.
           priority: 1
+        - name: Leaders
+          type: string
+          jsonPath: .status.leaders
+          description: Together or Spread.
       selectableFields:
         - jsonPath: .spec.clusterRef.name
       schema:
@@ -154,7 +158,7 @@ spec:
                   message: "spec.replication cannot be Asynchronous with consistency: Consistent, which waits for a majority of the replicas: remove one of the two fields"
                 - rule: "!(has(self.replication) && self.replication == 'Asynchronous') || !has(self.minInSyncReplicas) || self.minInSyncReplicas == 0"
                   message: "spec.replication cannot be Asynchronous with minInSyncReplicas, which waits for followers: remove one of the two fields"
-                - rule: "!(has(oldSelf.consistency) && oldSelf.consistency == 'Consistent') || (has(self.leaders) ? self.leaders : 'Spread') == (has(oldSelf.leaders) ? oldSelf.leaders : 'Spread')"
+                - rule: "!(has(oldSelf.consistency) && oldSelf.consistency == 'Consistent') || !has(self.leaders) || !has(oldSelf.leaders) || self.leaders == oldSelf.leaders"
                   message: "spec.leaders cannot be changed in a consistent table: remove spec.consistency, wait until the table is Ready, and then change it"
                 - rule: "!has(self.replicaOf) || !has(self.restore)"
                   message: "spec.restore cannot be combined with spec.replicaOf, which fills the table itself: remove one"
@@ -469,7 +473,7 @@ spec:
                   description: If true, all nodes refuse writes with a READONLY error. The condition ReadOnly says when that is in force. Keys still expire. It can be changed. Defaults to false.
                 leaders:
                   type: string
-                  description: Spread distributes the slots' leaders over all nodes. Together keeps all slots on the same nodes, with one leader. Defaults to Spread. It can be changed unless the table is consistent.
+                  description: Together gives all slots one leader, so commands over any keys are atomic, as in one Redis. Spread distributes the slots over all nodes, for a table that outgrows one. A new table defaults to Together, to Spread with clientRouting Redirect or distribution Range, and to its source's value with restore or replicaOf. If unset, an existing table keeps its value. It can be changed unless the table is consistent.
                   enum:
                     - Spread
                     - Together
@@ -889,6 +893,12 @@ spec:
                     - Synchronous
                     - Asynchronous
                     - Consistent
+                leaders:
+                  type: string
+                  description: The value of spec.leaders that applies, including when the spec leaves it out. Absent while a restore or a standby may still take its source's value.
+                  enum:
+                    - Spread
+                    - Together
                 slots:
                   type: object
                   description: Counts of slots.

@@ -21,9 +21,10 @@ export function asStoredBy(
   stored?: TableSpec,
 ): TableSpec {
   const manager = { featureLevel: maxFeatureLevel };
-  if (hasTransition(manager, "synchronousTables") && hasTransition(manager, "declaredAccess")) return spec;
-  const { replication: _replication, access: _access, ...known } = withKeptPassword(spec, stored);
-  return known;
+  const fields = ["synchronousTables", "declaredAccess", "restoreFollowsLeaders"] as const;
+  if (fields.every((transition) => hasTransition(manager, transition))) return spec;
+  const { replication: _replication, access: _access, leaders, ...known } = withKeptPassword(spec, stored);
+  return leaders === "Together" ? { ...known, leaders } : known;
 }
 
 /**

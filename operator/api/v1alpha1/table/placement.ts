@@ -1,6 +1,6 @@
 /**
- * Converts `spec.placement` and `spec.leaders` for the cluster and table specs that are sent to the managers. Pure.
- * A field with its default value is omitted, as in the specs that the managers have stored.
+ * Converts `spec.placement` for the cluster and table specs that are sent to the managers. Pure.
+ * Its default value is omitted, as in the specs that the managers have stored. `leaders` is passed on for leaders.ts to resolve.
  */
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
@@ -17,7 +17,7 @@ export function clusterPlacementOf({ placement = DEFAULT_PLACEMENT }: OfCluster)
 export function tablePlacementOf({ leaders, placement }: OfTable): OfTable {
   const [zones, nodes] = [placement?.zones, placement?.nodes].map((list) => (list?.length ? list : undefined));
   return {
-    ...(leaders === "Together" && { leaders }),
+    ...(leaders && { leaders }),
     ...((zones || nodes) && { placement: dropAbsent({ zones, nodes }) }),
   };
 }

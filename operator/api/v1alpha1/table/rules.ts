@@ -23,7 +23,6 @@ const IS_CONSISTENT = "(has(self.consistency) && self.consistency == 'Consistent
 const IS_ASYNCHRONOUS = "(has(self.replication) && self.replication == 'Asynchronous')";
 const IS_RANGE = "(has(self.distribution) && self.distribution == 'Range')";
 const IS_APPROXIMATE = "(has(self.keyCount) && self.keyCount == 'Approximate')";
-const LEADERS = "(has(self.leaders) ? self.leaders : 'Spread')";
 
 function ofOld(expression: string): string {
   return expression.replaceAll("self", "oldSelf");
@@ -161,7 +160,8 @@ export const TABLE_SPEC_RULES: readonly ValidationRule[] = [
     message: `spec.replication ${MIN_IN_SYNC_IS_NOT_ASYNCHRONOUS}`,
   },
   {
-    rule: `!${ofOld(IS_CONSISTENT)} || ${LEADERS} == ${ofOld(LEADERS)}`,
+    // An absent field leaves the table as it is. The managers refuse an added one that differs from the table's value.
+    rule: `!${ofOld(IS_CONSISTENT)} || !has(self.leaders) || !has(oldSelf.leaders) || self.leaders == oldSelf.leaders`,
     message:
       "spec.leaders cannot be changed in a consistent table: remove spec.consistency, wait until the table is Ready, and then change it",
   },

@@ -84,16 +84,12 @@ function withStoredLoss(spec: TableSpec, stored: TableSpec): TableSpec {
 }
 
 /**
- * Returns the spec for a former standby, which keeps the `slots`, `splitKeys` and `leaders` that it inherited from its source.
+ * Returns the spec for a former standby, which keeps the `slots` and `splitKeys` that it inherited from its source.
  * Those fields are taken from `stored`, the managers' spec, unless `shape` shows that the manifest sets them.
  */
 export function withAdoptedShape(wanted: TableSpec, shape: StatedShape, stored: TableSpec): TableSpec {
   const isStated = shape.slots !== undefined || shape.splitKeys !== undefined;
-  return {
-    ...wanted,
-    ...(isStated ? {} : keyLayoutOf({ ...stored, orderedKeys: wanted.orderedKeys })),
-    ...(shape.leaders === undefined && stored.leaders && { leaders: stored.leaders }),
-  };
+  return isStated ? wanted : { ...wanted, ...keyLayoutOf({ ...stored, orderedKeys: wanted.orderedKeys }) };
 }
 
 /**
@@ -103,5 +99,7 @@ export function withAdoptedShape(wanted: TableSpec, shape: StatedShape, stored: 
 export function isDeclared(stored: TableSpec, declared: TableSpec): boolean {
   const { slots, splitKeys, leaders } = stored;
   const shape = declared.replicaOf && { slots, splitKeys, leaders, ...(splitKeys && { orderedKeys: true }) };
-  return isSameData<object>(stored, { ...withKeptPassword(declared, stored), ...shape });
+  // A stored `Spread` means the same as an absent value.
+  const spread = leaders === "Spread" && declared.leaders === undefined && { leaders };
+  return isSameData<object>(stored, { ...withKeptPassword(declared, stored), ...spread, ...shape });
 }

@@ -6,6 +6,7 @@ import { conditions, dateTime, reported, slotCounts, usageTime } from "../condit
 import { listMap } from "../fields.ts";
 import { TABLE_MODES } from "./consistency.ts";
 import { deliveries } from "./delivery.ts";
+import { LEADERS } from "./leaders.ts";
 
 export const tableStatus = z
   .strictObject({
@@ -20,6 +21,12 @@ export const tableStatus = z
       .optional()
       .describe(
         "The mode that is in effect. A table that is to be synchronous is Asynchronous below feature level 8, during a restore, and as a standby.",
+      ),
+    leaders: z
+      .enum(LEADERS)
+      .optional()
+      .describe(
+        "The value of spec.leaders that applies, including when the spec leaves it out. Absent while a restore or a standby may still take its source's value.",
       ),
     slots: slotCounts.optional(),
     distribution: z

@@ -57,7 +57,6 @@ function describe({ name, spec }: TableReply): string {
     ...(spec.replicas === null ? [] : [`replicas: ${spec.replicas}`]),
     ...(spec.consistency === "Consistent" ? ["consistency: Consistent"] : []),
     ...(spec.replication ? [`replication: ${spec.replication}`] : []),
-    ...(spec.leaders === "Together" ? ["leaders: Together"] : []),
   ];
   return (
     `table ${name} has no PikaTable and still serves ${hasPassword ? "with its old password" : "without a password"}. ` +

@@ -10,6 +10,7 @@ import { DEFAULT_CONSISTENT_REPLICAS, modeFieldsOf } from "../../../api/v1alpha1
 import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../../api/v1alpha1/table/distribution.ts";
 import { hasHeardNodes } from "../../../api/v1alpha1/table/eviction-guard.ts";
 import { findKeyCountChange, findKeyCountFault } from "../../../api/v1alpha1/table/key-count.ts";
+import { withLeaders } from "../../../api/v1alpha1/table/leaders.ts";
 import { asStoredBy } from "../../../api/v1alpha1/table/opt-outs.ts";
 import { tablePlacementOf } from "../../../api/v1alpha1/table/placement.ts";
 import { isDeclared } from "../../../api/v1alpha1/table/standby-spec.ts";
@@ -142,7 +143,8 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
     };
   }
   const base = requestOf(observation, users.passwordHashes ?? []);
-  const ordinary = { ...base.spec, ...users.features, ...restoreMarkOf(observation, known) };
+  const stated = { ...base.spec, ...users.features, ...restoreMarkOf(observation, known) };
+  const ordinary = withLeaders(stated, known, observation.live.status?.leaders);
   const wanted = withStandby(observation, known, asStoredBy(manager.status, ordinary, known?.spec));
   const impossible =
     findStandbyFault(observation, known) ??

@@ -5,6 +5,7 @@ import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { countMarkOf } from "../../../../node/meta/tables/key-count.ts";
 import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import { presentModeOf } from "../../../api/v1alpha1/table/consistency.ts";
+import { presentLeadersOf } from "../../../api/v1alpha1/table/leaders.ts";
 import { isWritten } from "../../../kube/core/status-change.ts";
 import { PORTS } from "../../../resources/child-names.ts";
 import { RESTORING } from "../../backup/core/judge-restore.ts";
@@ -84,6 +85,7 @@ function describeTable(observation: TableObservation, plan: TablePlan, report: R
   const previous = live.status ?? {};
   const replicas = known?.replicas ?? previous.replicas;
   const mode = known ? presentModeOf(known) : previous.mode;
+  const leaders = known ? presentLeadersOf(known) : previous.leaders;
   const slots = known ? slotsOf(known) : slotsUnheard(observation);
   const heard = manager.kind === "Leads" ? tableUsageOf(known, manager.nodes) : undefined;
   // Report no usage during a restore or a standby's first fill. Usage is updated at most every 20 s, so a partial count would
@@ -95,6 +97,7 @@ function describeTable(observation: TableObservation, plan: TablePlan, report: R
     observedGeneration: live.metadata.generation ?? 0,
     ...(replicas === undefined ? {} : { replicas }),
     ...(mode === undefined ? {} : { mode }),
+    ...(leaders === undefined ? {} : { leaders }),
     ...(slots === undefined ? {} : { slots }),
     ...(usage
       ? { ...usage.values, size: countMarkOf(spec) + sizeText(usage.values.bytes), usageTime: usage.time }

@@ -70,9 +70,13 @@ function* tableSteps(before: ClusterState, after: ClusterState): Iterable<EventS
     joins: { name: what, withinMs: BURST_MS },
     text: ({ tables }) => `${what} ${tables}`,
   });
-  for (const [id, was] of before.tables) if (!after.tables.has(id)) yield step("deleted", was.table.name);
-  for (const [id, record] of after.tables) {
-    const was = before.tables.get(id);
+  // A table that is placed again for its restore gets a new id, but keeps its hash seed (source-leaders.ts).
+  const findSame = ({ tables }: ClusterState, { id, name, hashSeed }: TopologyTable) =>
+    tables.get(id) ??
+    tables.values().find(({ table }) => table.name === name && table.hashSeed === hashSeed && table.isRestoring);
+  for (const { table } of before.tables.values()) if (!findSame(after, table)) yield step("deleted", table.name);
+  for (const record of after.tables.values()) {
+    const was = findSame(before, record.table);
     if (was === record) continue;
     const { name, isRestoring } = record.table;
     const restore = { kind: "Restore", tables: [name] } as const;

@@ -8,6 +8,7 @@
  * 2. Anything that was deleted stays deleted, whether before or after the loss of the metadata.
  * 3. A spec that was declared since this manager's election overrides the node's topology.
  *    Exception: a spec with neither a password nor `access: Open` keeps the password that the node has.
+ *    Likewise, a table that was declared as a new one keeps the `leaders` that it has on the nodes.
  * 4. Users created by ACL SETUSER come from the side that changed them last, even if the spec was declared again.
  * 5. A standby is promoted only if one of the two sides has promoted it.
  *
@@ -254,9 +255,15 @@ function addTable(state: ClusterState, table: TopologyTable, { found, input }: F
 function matchDeclared(declared: TableRecord, found: TopologyTable): TableRecord | undefined {
   const isOrdinary = !declared.table.standby && !found.standby;
   const isAlike = isOrdinary && hasSameLayout(declared.table, found);
-  const match = matchFoundStandby(declared, found) ?? (isAlike ? declared : undefined);
+  const match = matchFoundStandby(declared, found) ?? (isAlike ? withFoundLeaders(declared, found) : undefined);
   // The stored slots keep their kind of counts, whatever the new record says.
   return match?.table.keyCount === found.keyCount ? match : undefined;
+}
+
+/** The declared `leaders` may be only the default for a new table, so the existing table keeps its own value. */
+function withFoundLeaders(declared: TableRecord, { leaders }: TopologyTable): TableRecord {
+  if (declared.table.leaders === leaders) return declared;
+  return { ...declared, spec: { ...declared.spec, leaders }, table: { ...declared.table, leaders } };
 }
 
 /** Whether every key maps to the same slot in both tables. */

@@ -4,6 +4,6 @@ import { clusterPlacementOf, tablePlacementOf } from "../../../../../operator/ap
 
 test("default placement settings are omitted, even if the spec states them", () => {
   expect(clusterPlacementOf(clusterSpec.parse({ nodes: {} }))).toStrictEqual({});
-  expect(tablePlacementOf({ leaders: "Spread", placement: { zones: [], nodes: [] } })).toStrictEqual({});
+  expect(tablePlacementOf({ placement: { zones: [], nodes: [] } })).toStrictEqual({});
   expect(tablePlacementOf({ placement: { zones: [], nodes: ["n"] } })).toStrictEqual({ placement: { nodes: ["n"] } });
 });

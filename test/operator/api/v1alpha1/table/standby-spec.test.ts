@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { TableSpec } from "../../../../../node/meta/api/manager-api.ts";
 import { pikaTable } from "../../../../../operator/api/v1alpha1/pika-table.ts";
+import { withLeaders } from "../../../../../operator/api/v1alpha1/table/leaders.ts";
 import { findSelfReference, replicatorFlagsOf } from "../../../../../operator/api/v1alpha1/table/replica-of.ts";
 import { declareStandby, isDeclared, standbyPlanOf } from "../../../../../operator/api/v1alpha1/table/standby-spec.ts";
 
@@ -85,7 +86,7 @@ describe("the spec of a standby that is sent to the managers", () => {
   });
 
   test("keeps the table's current `slots` and `leaders` after `replicaOf` is removed, unless the manifest sets those fields", () => {
-    expect(declareStandby(WANTED, planOf({}), promoted)).toEqual(promoted.spec);
+    expect(declareStandby(withLeaders(WANTED, promoted), planOf({}), promoted)).toEqual(promoted.spec);
     const stated = { ...WANTED, slots: 8 };
     expect(declareStandby(stated, planOf({ slots: 8, leaders: "Spread" }), promoted)).toEqual(stated);
     expect(declareStandby(WANTED, planOf({}), { spec: promoted.spec })).toBe(WANTED);

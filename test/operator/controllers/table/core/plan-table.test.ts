@@ -190,6 +190,16 @@ test("a table of a suspended cluster is Ready with reason Suspended, even if it 
   expect(plan(waiting).desired).toBeUndefined();
 });
 
+test("a Spread table without `leaders` stays Spread, also if the managers lose it, and its status says so", () => {
+  const { desired } = plan(observeTable({ leaders: "Spread" }));
+  const known = tableWith({ total: 64, withLeader: 64, underReplicated: 0, lost: 0 }, desired);
+  const existing = observeTable({}, { manager: managerWith([known]) });
+  expect(plan(existing)).toMatchObject({ isApplied: true, desired: undefined });
+  const { status } = reportTable(existing, plan(existing));
+  expect(status.leaders).toBe("Spread");
+  expect(plan(observeTable({}, { live: { ...existing.live, status } })).desired).toEqual(desired);
+});
+
 test("a table is sent to the manager once, with its password hash and a request to adopt an existing table", () => {
   const spec = { slots: 16, replicas: 2, passwordSecretRef: { name: "s", key: "k" } };
   const first = plan(observeTable(spec, { password: { k: base64("p") } }));
@@ -203,6 +213,7 @@ test("a table is sent to the manager once, with its password hash and a request 
       consistency: "Asynchronous",
       clientRouting: "Forward",
       passwordHashes: ["hash of p"],
+      leaders: "Together",
     },
   });
   const slots = { total: 16, withLeader: 16, underReplicated: 0, lost: 0 };

@@ -150,16 +150,16 @@ test.each<[string, object, Scene, string]>([
 test("if the managers refuse a table's spec, its password can still be changed but not removed", () => {
   const base = { passwordSecretRef: SPEC.passwordSecretRef };
   const known = store(see(base));
-  const { fallbacks } = plan(see({ ...base, leaders: "Together" }, { known, secrets: { table: { k: "t2" } } }));
+  const { fallbacks } = plan(see({ ...base, leaders: "Spread" }, { known, secrets: { table: { k: "t2" } } }));
   expect(fallbacks?.map(({ spec }) => spec)).toEqual([{ ...known.spec, passwordHashes: ["hash of t2"] }]);
-  expect(plan(see({ leaders: "Together" }, { known })).fallbacks).toEqual([]);
+  expect(plan(see({ leaders: "Spread" }, { known })).fallbacks).toEqual([]);
 });
 
 test("the plan has two fallbacks for a spec that the managers refuse: first only the user changes, then only the user removals", () => {
   const known = store(see(SPEC));
-  const spec = { ...SPEC, users: [user("ann", { rules: "off" })], leaders: "Together" };
+  const spec = { ...SPEC, users: [user("ann", { rules: "off" })], leaders: "Spread" };
   const { desired, fallbacks = [] } = plan(see(spec, { known }));
-  expect([desired, ...fallbacks].map((request) => request?.spec.leaders)).toEqual(["Together", undefined, undefined]);
+  expect([desired, ...fallbacks].map((request) => request?.spec.leaders)).toEqual([undefined, "Together", "Together"]);
   expect(fallbacks.map(usersOf)).toEqual([usersOf(desired), usersOf(known)?.slice(0, 1)]);
   expect(plan(see({ ...spec, users: [] }, { known })).fallbacks?.map(usersOf)).toEqual([undefined]);
 });

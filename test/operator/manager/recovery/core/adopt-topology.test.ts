@@ -89,6 +89,12 @@ describe("adopting a node's newer topology into restored metadata", () => {
     });
   });
 
+  test("a Spread table stays Spread if it was declared again with the default of a new table", () => {
+    const { found, restored } = lose((state) => put(state, "alpha"));
+    const state = adopt(put(restored, "alpha", { leaders: "Together" }), found, { wasDeclared: () => true });
+    expect(findTable(state, "alpha")).toMatchObject({ spec: { leaders: undefined }, table: { leaders: undefined } });
+  });
+
   test.each(["old", "alpha"])(
     "recovers users created by ACL SETUSER, even if the table was declared again after the restore: %s",
     (name) => {
