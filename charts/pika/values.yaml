@@ -18,8 +18,8 @@ cluster:
 #   name                  the name of the PikaTable. Defaults to <cluster>-<table>
 #   labels, annotations   metadata of the PikaTable
 tables:
-  # The table of clients that send no user name. It has no password until you set spec.passwordSecretRef.
-  # To leave it out, set enabled to false.
+  # The table of clients that send no user name. To leave it out, set enabled to false.
+  # The operator generates its password, and puts the login into the Secret <cluster>-default-connection.
   default:
     spec:
       # One node leads all slots, so transactions and scripts can use any keys, as in one Redis.

@@ -6,6 +6,7 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { present } from "../../node/base/assert.ts";
 import { clusterSpec } from "../../operator/api/v1alpha1/pika-cluster.ts";
+import { generatedPasswordRef } from "../../operator/api/v1alpha1/table/password-ref.ts";
 import { PORTS, secretNames, selectorOf } from "../../operator/resources/child-names.ts";
 import { ROOT, readVersion } from "../../packaging/checkout.ts";
 import { TestCa } from "../support/network/certificates.ts";
@@ -81,9 +82,17 @@ describe.runIf(hasHelm())("the chart for a cluster", () => {
   });
 
   test.each([
-    [{}, "redis://demo.shop.svc:6379\n    WARNING", "\n  redis-cli -p 16379 dbsize\n"],
+    [{}, "rediss://default:PASSWORD@demo.shop.svc:6379", "Secret demo-default-connection has the whole URL and the CA"],
+    [{}, "secret -n shop demo.default.password", `base64decode}}')" redis-cli -p 16379 dbsize\n`],
+    [{ "tables.default.spec.connectionSecret": "" }, "under the key password.\n\nTo connect", "demo.default.password"],
+    [{ "cluster.spec.service.type": "LoadBalancer" }, "--tls --cacert ca.crt", `"ca.crt" | base64decode}}' > ca.crt`],
     [
-      { tables: { default: null, a: {} } },
+      { "tables.default.spec.access": "Open" },
+      "rediss://demo.shop.svc:6379\n    The table is open",
+      "\n  redis-cli -p",
+    ],
+    [
+      { "cluster.spec.tls.mode": "Disabled", tables: { default: null, a: { spec: { access: "Open" } } } },
       "redis://a:any@demo",
       "REDISCLI_AUTH=any redis-cli -p 16379 --user a dbsize",
     ],
@@ -116,6 +125,19 @@ describe.runIf(hasHelm())("the chart for a cluster", () => {
     expect(specOf("Pod", parse(example))).toHaveProperty("volumes.0.projected.sources", [
       { secret: { name: "orders-password", items: [{ key: "password", path: "orders.password" }] } },
       { secret: { name: secretNames.clients("demo"), items: [{ key: "tls.crt", path: "server.crt" }] } },
+    ]);
+  });
+
+  test("gives its test pod the generated password and certificate, which a release from before 0.8.0 lacks", () => {
+    const { name, key } = generatedPasswordRef({
+      metadata: { name: "default" },
+      spec: { clusterRef: { name: "demo" } },
+    });
+    expect(specOf("Pod", { "tables.open.spec.access": "Open" })).toHaveProperty("volumes.0.projected.sources", [
+      { secret: { name, items: [{ key, path: "default.password" }], optional: true } },
+      {
+        secret: { name: secretNames.clients("demo"), items: [{ key: "tls.crt", path: "server.crt" }], optional: true },
+      },
     ]);
   });
 

@@ -22,7 +22,7 @@ const SECURED = {
   "cluster.spec.networkPolicy.clients": [{ podSelector: { matchLabels: { app: "shop" } } }],
   "tables.default.spec.passwordSecretRef": { name: "passwords", key: "default.txt" },
   "tables.orders.spec": { slots: 4, passwordSecretRef: { name: "passwords", key: "orders" } },
-  "tables.open.spec": { slots: 4, readOnly: true, clientRouting: "Redirect" },
+  "tables.open.spec": { slots: 4, access: "Open", readOnly: true, clientRouting: "Redirect" },
   "test.clientCertificateSecret": "client",
 };
 
@@ -92,10 +92,11 @@ describe.runIf(hasCluster("the chart for a cluster"))("the chart for a cluster o
   });
 
   test("after `helm install --wait` the cluster is ready, and `helm test` and the commands in the install notes work", async () => {
-    expect(await install()).toContain("WARNING: the table default has no password");
+    expect(await install()).toContain("The Secret demo-default-connection has the whole URL");
     expect(await listReadiness()).toBe("True True");
     await place.reachable("demo");
-    expect(await place.redis("demo", "set", "hello", "world")).toBe("OK");
+    expect(await place.redis("demo", "set", "hello", "world")).toContain("NOAUTH");
+    expect(await shell.paste(`kubectl pika cli default -n ${place.name} -- set hello world`)).toBe("OK\n");
     expect(await helm("test", "demo", "--logs")).toContain("table default: ok");
     expect(await followNotes()).toEqual(["1\n", "1\n"]);
   });

@@ -22,10 +22,28 @@
 {{ merge $own (last . | default dict) | toYaml }}
 {{- end }}
 
-{{- /* "true" if the nodes accept TLS, and otherwise empty. */ -}}
-{{- define "pika.hasTls" -}}
-{{- with .Values.cluster.spec.tls -}}
-{{- if and (has .mode (list "Preferred" "Required")) (or .secretRef .certManager) }}true{{ end -}}
+{{- /* The cluster's TLS mode. Without one in the values, an existing cluster keeps its own, and a new one gets the operator's default. */ -}}
+{{- define "pika.tlsMode" -}}
+{{- $spec := .Values.cluster.spec -}}
+{{- $live := dict -}}
+{{- if .Release.IsUpgrade }}{{ $live = lookup "pika.io/v1alpha1" "PikaCluster" .Release.Namespace (include "pika.cluster" .) }}{{ end -}}
+{{- $kept := and ($live.status).epoch (dig "status" "tls" "clients" "mode" "Disabled" $live) -}}
+{{- $isExposed := or (ne (($spec.service).type | default "ClusterIP") "ClusterIP") (hasKey ($spec.service | default dict) "announce") -}}
+{{ ($spec.tls).mode | default $kept | default (ternary "Required" "Preferred" $isExposed) }}
+{{- end }}
+
+{{- /* Takes a list of the root context, a table's name and its entry. */ -}}
+{{- define "pika.tableObject" -}}
+{{ (last .).name | default (printf "%s-%s" (include "pika.cluster" (first .)) (index . 1)) }}
+{{- end }}
+
+{{- /* Takes the same list. The Secret key with the table's password as YAML, which is empty for an open table. */ -}}
+{{- define "pika.passwordRef" -}}
+{{- $spec := (last .).spec | default dict -}}
+{{- if $spec.passwordSecretRef -}}
+{{ toYaml $spec.passwordSecretRef }}
+{{- else if not $spec.access -}}
+{{ toYaml (dict "name" (printf "%s.%s.password" (include "pika.cluster" (first .)) (index . 1)) "key" "password" "isGenerated" true) }}
 {{- end -}}
 {{- end }}
 

@@ -1,7 +1,7 @@
 {{- $cluster := include "pika.cluster" . -}}
 {{- $taken := dict -}}
 {{- range $table, $entry := include "pika.tables" . | fromYaml }}
-{{- $name := $entry.name | default (printf "%s-%s" $cluster $table) }}
+{{- $name := include "pika.tableObject" (list $ $table $entry) }}
 {{- if gt (len $name) 40 }}
 {{- fail (printf "the PikaTable's name %q has more than 40 characters: set tables.%s.name" $name $table) }}
 {{- end }}

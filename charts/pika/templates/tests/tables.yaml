@@ -4,11 +4,12 @@
 {{- $nodes := ($spec.nodes).podTemplate | default dict -}}
 {{- $tables := include "pika.tables" . | fromYaml -}}
 {{- $files := dict -}}
+{{- /* Generated Secrets are optional, because tables and clusters from before 0.8.0 have none. */ -}}
 {{- range $table, $entry := $tables -}}
-{{- with ($entry.spec).passwordSecretRef }}{{ $_ := set $files (printf "%s.password" $table) . }}{{ end -}}
+{{- with include "pika.passwordRef" (list $ $table $entry) | fromYaml }}{{ $_ := set $files (printf "%s.password" $table) . }}{{ end -}}
 {{- end -}}
-{{- if include "pika.hasTls" . -}}
-{{- $_ := set $files "server.crt" (dict "name" (printf "%s-tls-clients" $cluster) "key" "tls.crt") -}}
+{{- if ne (include "pika.tlsMode" .) "Disabled" -}}
+{{- $_ := set $files "server.crt" (dict "name" (printf "%s-tls-clients" $cluster) "key" "tls.crt" "isGenerated" (not ($spec.tls).mode)) -}}
 {{- with $test.clientCertificateSecret -}}
 {{- $_ := set $files "client.crt" (dict "name" . "key" "tls.crt") -}}
 {{- $_ := set $files "client.key" (dict "name" . "key" "tls.key") -}}
@@ -77,5 +78,8 @@ spec:
           - secret:
               name: {{ $secret.name | quote }}
               items: [{key: {{ $secret.key | quote }}, path: {{ $path | quote }}}]
+              {{- if $secret.isGenerated }}
+              optional: true
+              {{- end }}
           {{- end }}
   {{- end }}
