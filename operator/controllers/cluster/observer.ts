@@ -32,6 +32,7 @@ import {
   awaitsRestore,
   isOptedOut,
   type LiveTable,
+  tableAccessOf,
   tableNameOf,
 } from "../table/core/table-observation.ts";
 import { CertificateReader, textsOf } from "../tls/certificate-reader.ts";
@@ -69,13 +70,14 @@ export class ClusterObserver {
     const { manager, tables } = await this.#askManager(objects);
     const after = this.#declaredTables(live);
     const orphanedTables = before && after && tables?.filter(({ name }) => !before.has(name) && !after.has(name));
-    const seen = { ...objects, manager, orphanedTables, optOuts: this.#declaredTables(live, isOptedOut) };
+    const openTables = tables?.filter(({ spec }) => spec.passwordHashes.length === 0).map(({ name }) => name);
+    const seen = { ...objects, manager, orphanedTables, openTables, optOuts: this.#declaredTables(live, isOptedOut) };
     const machineZones = await this.#deps.machineZones?.read(seen, signal);
-    return { ...seen, machineZones, ...(spec.service.announce && this.#observeExternal(seen, tables)) };
+    return { ...seen, machineZones, ...(spec.service.announce && this.#observeExternal(seen)) };
   }
 
   /** Observes the state that only `spec.service.announce` needs. */
-  #observeExternal(seen: ClusterObservation, tables: ManagerPoll["tables"] | undefined): Partial<ClusterObservation> {
+  #observeExternal(seen: ClusterObservation): Partial<ClusterObservation> {
     const { live, clientTls } = seen;
     const store = this.#deps.caches.of(live.metadata.namespace ?? "").children.get(SERVICES.plural);
     const services = store?.byIndex(BY_CLUSTER, keyOf(live)) ?? [];
@@ -83,7 +85,6 @@ export class ClusterObserver {
     return {
       services: services.filter((service) => controllerUidOf(service) === live.metadata.uid),
       machineAddresses: this.#deps.machineZones?.externalAddresses(),
-      openTables: tables?.filter(({ spec }) => spec.passwordHashes.length === 0).map(({ name }) => name),
       uncertifiedHosts: clientTls?.kept && this.#clientCertificates.findUncovered(clientTls.kept.secret, [...hosts]),
     };
   }
@@ -164,6 +165,7 @@ export class ClusterObserver {
       sets,
       pods: caches.pods.byIndex(BY_CLUSTER, key).filter((pod) => !isAuxiliaryPod(pod)),
       volumeTrial: this.#observeTrial(live),
+      tableAccess: caches.tables.byIndex(BY_CLUSTER, key).map(tableAccessOf),
       hasRestores: caches.tables.byIndex(BY_CLUSTER, key).some(awaitsRestore),
       hasStandbys: caches.tables.byIndex(BY_CLUSTER, key).some(awaitsPromotion),
       isNodeBudgetOpen: isOpen(budget, live),

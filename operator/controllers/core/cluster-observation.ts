@@ -17,6 +17,7 @@ import type { MachineZones } from "../../../node/meta/api/machines-api.ts";
 import type { ClusterReply, NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { clusterStatus } from "../../api/v1alpha1/cluster/status.ts";
 import type { PikaCluster } from "../../api/v1alpha1/pika-cluster.ts";
+import type { tableStatus } from "../../api/v1alpha1/table/status.ts";
 import type { KubeObject, Wire } from "../../kube/core/api-object.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { Secret } from "../../kube/secret-reader.ts";
@@ -125,6 +126,15 @@ export interface RefusedPart {
   readonly blocker: Blocker;
 }
 
+/** The name of a PikaTable's table, with the parts of its unparsed spec and its status that concern its password. */
+export interface TableAccess {
+  readonly name: string;
+  readonly spec: { readonly access?: "Open"; readonly passwordSecretRef?: unknown };
+  readonly status:
+    | (Pick<z.infer<typeof tableStatus>, "slots" | "generatedSecret"> & { readonly conditions?: readonly Condition[] })
+    | undefined;
+}
+
 export interface ClusterObservation {
   readonly live: LiveCluster;
   readonly spec: ClusterSpec;
@@ -167,6 +177,8 @@ export interface ClusterObservation {
   readonly orphanedTables?: readonly TableReply[] | undefined;
   /** The tables whose PikaTables say `replication: Asynchronous`; undefined while the PikaTables cannot be read. */
   readonly optOuts?: ReadonlySet<string> | undefined;
+  /** What each of the cluster's PikaTables says about its password. */
+  readonly tableAccess?: readonly TableAccess[];
   /** Whether any of the cluster's PikaTables has an unfinished restore. */
   readonly hasRestores?: boolean;
   /** Whether one of the cluster's PikaTables is a standby that has not been promoted. */
@@ -177,7 +189,7 @@ export interface ClusterObservation {
   readonly machineZones?: MachineZones | undefined;
   /**
    * The cluster's Services. Observed only with `spec.service.announce`,
-   * as are `machineAddresses`, `openTables` and `uncertifiedHosts`.
+   * as are `machineAddresses` and `uncertifiedHosts`.
    */
   readonly services?: readonly Service[];
   /**
@@ -185,7 +197,7 @@ export interface ClusterObservation {
    * The map is absent if the operator reads no Nodes.
    */
   readonly machineAddresses?: ReadonlyMap<string, readonly string[] | undefined> | undefined;
-  /** The tables without a password. */
+  /** The tables without a password; undefined while the managers cannot be read. */
   readonly openTables?: readonly string[] | undefined;
   /** The external hosts that the nodes' certificate is not valid for. */
   readonly uncertifiedHosts?: readonly string[] | undefined;

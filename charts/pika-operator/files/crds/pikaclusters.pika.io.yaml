@@ -1659,6 +1659,14 @@ spec:
                       description: Number of ready tables.
                       minimum: 0
                       maximum: 9007199254740991
+                openTables:
+                  type: array
+                  description: The tables without a password. Present only before version 0.8.0, which waits for them.
+                  maxItems: 4096
+                  items:
+                    type: string
+                    description: Name of the table.
+                    maxLength: 253
                 slots:
                   type: object
                   description: Counts of slots.

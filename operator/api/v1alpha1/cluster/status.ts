@@ -4,6 +4,7 @@
  */
 
 import { z } from "zod";
+import { MAX_TABLES } from "../../../../node/meta/schemas.ts";
 import { conditions, dateTime, reported, slotCounts, usageTime } from "../conditions.ts";
 import { listMap } from "../fields.ts";
 import { monitoringStatus } from "./monitoring.ts";
@@ -88,6 +89,11 @@ export const clusterStatus = z
       })
       .optional()
       .describe("Counts of tables."),
+    openTables: z
+      .array(z.string().max(253).describe("Name of the table."))
+      .max(MAX_TABLES)
+      .optional()
+      .describe("The tables without a password. Present only before version 0.8.0, which waits for them."),
     slots: slotCounts.optional(),
     move: z
       .strictObject({ percent: z.int().min(0).max(100).optional().describe("Percentage done, in steps of five.") })

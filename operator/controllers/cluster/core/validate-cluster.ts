@@ -22,6 +22,7 @@ import { findClientTlsBlocker } from "../../tls/core/client-tls.ts";
 import { findPemFault } from "../../tls/core/pem-fault.ts";
 import { readAdminPasswords } from "./admin-passwords.ts";
 import { findSpecFault } from "./external-addresses.ts";
+import { findOpenTablesFault } from "./open-tables.ts";
 import { findRollingFault, findVersionFault, releaseOf } from "./release.ts";
 import { describeRefused, partOf, type SpecFault } from "./spec-parts.ts";
 
@@ -64,7 +65,7 @@ export function findFieldFault(declared: Declared, settings: OperatorSettings): 
 export function findObservedFault(observation: ClusterObservation): SpecFault | undefined {
   const blame = (blocker: Blocker | undefined, field: string) => blocker && { blocker, suspects: [field] };
   return (
-    blame(findRollingFault(observation), "version") ??
+    blame(findRollingFault(observation) ?? findOpenTablesFault(observation), "version") ??
     blame(findClientTlsBlocker(observation), "tls") ??
     blame(findEtcdSecretFault(observation), "etcd") ??
     blame(findAdminSecretFault(observation), "auth")

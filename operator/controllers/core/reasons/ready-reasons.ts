@@ -49,6 +49,7 @@ export const READY_REASONS = {
   MoveBlocked: "A move that the table needs has failed, was cancelled or waits for a node.",
   Moving: "The table is served, and its replicas are moving to satisfy `placement` or `leaders: Together`.",
   NotSupported: "The spec has a setting that the cluster's version or feature level does not support.",
+  OpenTables: "`spec.version` waits until each table in the message has a password or `access: Open`.",
   Outdated: "The managers know a newer generation of the spec than the operator sees.",
   PodCrashing: "A container fails to start or keeps exiting.",
   PodsRefused:

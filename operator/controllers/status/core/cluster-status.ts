@@ -8,6 +8,7 @@ import { selectorOf } from "../../../resources/child-names.ts";
 import { inputHash } from "../../../resources/pod-inputs.ts";
 import { type ArchiverFacts, backupConditions, backupPartOf } from "../../backup/core/backup-status.ts";
 import { judgeRebuild } from "../../cluster/core/metadata-rebuild.ts";
+import { openTablesPartOf } from "../../cluster/core/open-tables.ts";
 import type { ClusterPlan } from "../../cluster/core/plan-cluster.ts";
 import { releaseOf } from "../../cluster/core/release.ts";
 import { findRefusalOf, recordSpec } from "../../cluster/core/spec-parts.ts";
@@ -115,6 +116,7 @@ function describeCluster(input: StatusInput, report: Report, nodeCount: number):
     ...about,
     ...usageOf(observation),
     volumes: plan.replacement?.status ?? volumesStatusOf(observation, false),
+    ...openTablesPartOf(observation),
     ...externalPartOf(observation),
     ...tlsPart(input),
     ...backupPartOf(observation),

@@ -8,7 +8,7 @@ import { effectivePasswordRef } from "../../../api/v1alpha1/table/password-ref.t
 import type { tableStatus } from "../../../api/v1alpha1/table/status.ts";
 import type { KubeObject } from "../../../kube/core/api-object.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
-import type { LiveCluster, UserSecret } from "../../core/cluster-observation.ts";
+import type { LiveCluster, TableAccess, UserSecret } from "../../core/cluster-observation.ts";
 import type { Blocker } from "../../core/task.ts";
 
 export type TableSpec = PikaTable["spec"];
@@ -95,6 +95,10 @@ export function awaitsPromotion({ spec, status }: LiveTable): boolean {
 /** Whether the PikaTable says `replication: Asynchronous`, even if the rest of the spec cannot be parsed. */
 export function isOptedOut({ spec }: LiveTable): boolean {
   return (spec as { readonly replication?: unknown } | undefined)?.replication === "Asynchronous";
+}
+
+export function tableAccessOf(live: LiveTable): TableAccess {
+  return { name: tableNameOf(live), spec: (live.spec ?? {}) as TableAccess["spec"], status: live.status };
 }
 
 /** Name of the table in the cluster. */
