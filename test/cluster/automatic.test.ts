@@ -10,7 +10,7 @@ import { type OwnStage, Stage, SYSTEM } from "../kube/stage/stage.ts";
 import { StageNamespace } from "../kube/stage/stage-namespace.ts";
 
 const MAX_SIZE = "432Mi";
-const TABLE = { clusterRef: { name: "demo" }, slots: 16, replicas: 2, leaders: "Spread" };
+const TABLE = { clusterRef: { name: "demo" }, access: "Open", slots: 16, replicas: 2, leaders: "Spread" };
 const REPLICA_COUNT = TABLE.slots * TABLE.replicas;
 const SPEC = {
   nodes: {

@@ -130,6 +130,7 @@ describe.runIf(hasCluster())("internal TLS on a full Kubernetes cluster", () => 
     stage = await Stage.openInstalled();
     place = await new StageNamespace(stage, NAMESPACE).create();
     await place.applyExample("quickstart.yaml");
+    await place.kubectl(["patch", "pikatable/default", "--type=merge", "-p", '{"spec":{"access":"Open"}}']);
     await place.ready("demo", ["default", "orders"]);
     await waitFor(async () => (await redis("ping")) === "PONG");
   });

@@ -30,7 +30,7 @@ const SMALL = [
     manager: { replicas: 1 },
     etcd: { managed: { replicas: 1 } },
   }),
-  pikaTable("default", { slots: 8, replicas: 2 }),
+  pikaTable("default", { access: "Open", slots: 8, replicas: 2 }),
 ];
 
 const hasAny = hasKubernetes();

@@ -134,7 +134,11 @@ describe.runIf(hasCluster())("an external etcd", () => {
     return parseAllDocuments(text).map((document) => {
       const object = document.toJS() as Example;
       if (object.kind === "PikaTable")
-        return { ...object, metadata: { name: `${name}-table` }, spec: { clusterRef: { name }, tableName: "default" } };
+        return {
+          ...object,
+          metadata: { name: `${name}-table` },
+          spec: { clusterRef: { name }, tableName: "default", access: "Open" },
+        };
       const ours = {
         endpoints: [`https://${HOST}:2379`],
         prefix: `/pika/${name}`,

@@ -34,7 +34,7 @@ describe.runIf(hasCluster("the loss of the operator's machine"))("when the opera
       etcd: { managed: { podTemplate } },
       inheritedMetadata: { labels: { team: "shop" } },
     };
-    const table = { clusterRef: { name: "demo" }, slots: 4, leaders: "Spread" };
+    const table = { clusterRef: { name: "demo" }, access: "Open", slots: 4, leaders: "Spread" };
     await place.apply(
       { apiVersion: "pika.io/v1alpha1", kind: "PikaCluster", metadata: { name: "demo" }, spec },
       { apiVersion: "pika.io/v1alpha1", kind: "PikaTable", metadata: { name: "default" }, spec: table },

@@ -80,7 +80,7 @@ describe.runIf(hasCluster("the replacement of volumes"))("replacing volumes", ()
     await place.apply(
       { apiVersion, kind: "PikaCluster", metadata: { name: "demo" }, spec: { nodes: NODES } },
       ...Object.entries(TABLES).map(([name, table]) => {
-        const spec = { clusterRef: { name: "demo" }, slots: SLOTS, ...table };
+        const spec = { clusterRef: { name: "demo" }, slots: SLOTS, access: "Open", ...table };
         return { apiVersion, kind: "PikaTable", metadata: { name }, spec };
       }),
     );

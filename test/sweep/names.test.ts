@@ -21,7 +21,7 @@ const cluster = (spec: object = {}): Manifest =>
     etcd: { managed: { replicas: 1 } },
     ...spec,
   });
-const table: Manifest = pikaTable("default", { slots: 4, deletionPolicy: "Delete" });
+const table: Manifest = pikaTable("default", { access: "Open", slots: 4, deletionPolicy: "Delete" });
 
 interface Foreign extends KubeObject {
   readonly kind: string;

@@ -21,7 +21,7 @@ const LONG_MS = 60_000;
 
 const cluster = (nodes: number): Manifest =>
   pikaCluster("demo", { nodes: { replicas: nodes }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } });
-const table: Manifest = pikaTable("default", { slots: 4 });
+const table: Manifest = pikaTable("default", { access: "Open", slots: 4 });
 
 interface Pod extends KubeObject {
   readonly spec: { readonly containers: readonly { readonly image: string }[] };

@@ -76,7 +76,7 @@ async function putPassword(place: OperatorPlace, password: string): Promise<void
 
 const CREATE: Phase = {
   name: "create",
-  act: (place) => place.apply([cluster(), table("default")]),
+  act: (place) => place.apply([cluster(), table("default", { access: "Open" })]),
   isDone: (place) => areReady(place, "default"),
 };
 
@@ -111,6 +111,11 @@ const TABLES: readonly Phase[] = [
     name: "delete it with its data",
     act: (place) => place.api.delete(place.path(API, "pikatables", "orders")),
     isDone: async (place) => (await place.list(API, "pikatables")).length === 1 && (await areReady(place, "default")),
+  },
+  {
+    name: "create a table with a generated password",
+    act: (place) => place.apply([table("carts")]),
+    isDone: (place) => areReady(place, "default", "carts"),
   },
 ];
 

@@ -16,7 +16,7 @@ import { waitFor } from "../support/wait-for.ts";
 const MAX_LIVES = 150;
 
 const cluster: Manifest = pikaCluster("demo", SMALL);
-const table: Manifest = pikaTable("default", { slots: 4, deletionPolicy: "Delete" });
+const table: Manifest = pikaTable("default", { access: "Open", slots: 4, deletionPolicy: "Delete" });
 
 describe.runIf(hasControlPlane())("operators that are killed at each write", () => {
   const ground = useGround();

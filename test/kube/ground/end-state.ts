@@ -5,6 +5,7 @@
  */
 
 import { sha256 } from "../../../node/base/auth/mac.ts";
+import { isGeneratedSecretName } from "../../../operator/api/v1alpha1/table/password-ref.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import type { Values } from "./object-shapes.ts";
 import type { OperatorPlace } from "./operator-ground.ts";
@@ -83,11 +84,12 @@ export class StateReader {
       const hash = inputHashOf(object);
       if (hash !== undefined) this.#names.set(hash, `<inputs of ${object.metadata.name}>`);
     }
-    const admin = (lists[KINDS.findIndex(([, plural]) => plural === "secrets")] ?? []).find(
-      ({ metadata }) => metadata.name === "demo-admin",
-    ) as Values | undefined;
-    const password = Buffer.from(admin?.data?.password ?? "", "base64").toString();
-    this.#names.set(sha256(password), "<hash of the admin's password>");
+    for (const secret of lists[KINDS.findIndex(([, plural]) => plural === "secrets")] ?? []) {
+      const { name } = secret.metadata;
+      if (name !== "demo-admin" && !isGeneratedSecretName(name)) continue;
+      const password = Buffer.from((secret as Values).data?.password ?? "", "base64").toString();
+      this.#names.set(sha256(password), `<hash of the password in ${name}>`);
+    }
     const state: Record<string, unknown> = {};
     for (const [index, [, plural]] of KINDS.entries()) {
       for (const object of lists[index] ?? []) {

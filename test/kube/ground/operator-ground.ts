@@ -32,7 +32,6 @@ import type { Credentials } from "../../../operator/kube/credentials.ts";
 import { KubeconfigCredentials } from "../../../operator/kube/kubeconfig-credentials.ts";
 import type { ApiRequest, Transport } from "../../../operator/kube/transport.ts";
 import { ManagerClient } from "../../../operator/manager/api/client.ts";
-import { spreadQuickstart } from "../../support/processes/spread-quickstart.ts";
 import { seededRandom } from "../../support/random-budget.ts";
 import { trackLogger } from "../../support/runner/process-logs.ts";
 import { waitFor } from "../../support/wait-for.ts";
@@ -41,6 +40,7 @@ import { KubeApi, type KubeObject } from "../control-plane/kube-api.ts";
 import { type SharedCluster, shareControlPlane } from "../control-plane/shared-control-plane.ts";
 import { FakeKubelet } from "./fake-kubelet.ts";
 import { FakeVolumes } from "./fake-volumes.ts";
+import { readOpenQuickstart } from "./open-quickstart.ts";
 import { StatusJudge } from "./status-judge.ts";
 
 const clock = new SystemClock();
@@ -96,7 +96,7 @@ export function readExample(file: string): Manifest[] {
  * Both tables start balanced, so no replica moves while a test counts writes.
  */
 export function readSpreadQuickstart(): Manifest[] {
-  return parseAllDocuments(spreadQuickstart()).map((document) => document.toJS() as Manifest);
+  return readOpenQuickstart() as Manifest[];
 }
 
 export function conditionOf(object: Custom, type: string): Condition | undefined {

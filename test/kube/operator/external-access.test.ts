@@ -56,7 +56,7 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
     account = await OperatorAccount.create(place, { values: { "rbac.readNodes": false } });
     operator = await place.operator({ credentials: account.credentials });
     const spec = { nodes: { replicas: 2 }, manager: { replicas: 1 }, etcd: { managed: { replicas: 1 } } };
-    await place.apply([pikaCluster("demo", spec), pikaTable("open", { slots: 2 })]);
+    await place.apply([pikaCluster("demo", spec), pikaTable("open", { access: "Open", slots: 2 })]);
     await place.ready("pikatables", "open");
     await place.ready("pikaclusters", "demo");
     pods = await listPods();

@@ -31,7 +31,7 @@ describe.runIf(hasControlPlane() && hasHelm())("a standby", { timeout: 180_000 }
     const labels = { "pod-security.kubernetes.io/enforce": "restricted" };
     await place.api.patch(`/api/v1/namespaces/${place.namespace}`, { metadata: { labels } });
     await place.operator({ credentials: (await OperatorAccount.create(place)).credentials });
-    const table = pikaTable("orders", { replicaOf: REPLICA_OF });
+    const table = pikaTable("orders", { access: "Open", replicaOf: REPLICA_OF });
     await place.apply([pikaCluster("demo", SMALL), table]);
     const until = (type: string, status: string, reason: string) =>
       place.until("pikatables", "orders", { type, status, reason });

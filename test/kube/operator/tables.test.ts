@@ -114,7 +114,10 @@ describe.runIf(hasControlPlane())("PikaTables", () => {
     const { bavail, frsize } = await statfs(tmpdir());
     skip(!canRun("a node without room", bavail * frsize < WATERMARK_BYTES ? "" : "set TMPDIR to a disk below 1 TiB"));
     place.kubelet.hold("demo-nodes-0");
-    await place.apply([{ ...cluster, spec: { nodes: { replicas: 1 } } }, table("default", { leaders: "Together" })]);
+    await place.apply([
+      { ...cluster, spec: { nodes: { replicas: 1 } } },
+      table("default", { access: "Open", leaders: "Together" }),
+    ]);
     const manager = await waitFor(() => place.kubelet.manager("demo"), { timeoutMs: 60_000 });
     const { data } = await place.api.get<{ data: { secret: string } }>(place.path("v1", "secrets", "demo-secret"));
     const processes = new ProcessCluster();

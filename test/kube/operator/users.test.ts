@@ -206,7 +206,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     await place.operator({
       credentials: (await OperatorAccount.create(place, { values })).credentials,
     });
-    const spec = { clusterRef: { name: "demo" }, slots: 1, users: [user("ann"), user("bob")] };
+    const spec = { clusterRef: { name: "demo" }, slots: 1, access: "Open", users: [user("ann"), user("bob")] };
     await place.apply([
       secretWith("ann", { k: "a" }),
       secretWith("bob", { k: "b" }),

@@ -7,9 +7,9 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
 import { messageOf } from "../../../node/base/errors.ts";
-import { spreadQuickstart } from "../../support/processes/spread-quickstart.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
+import { readOpenQuickstart } from "../ground/open-quickstart.ts";
 import type { Condition } from "../ground/operator-ground.ts";
 import { ClientPod } from "./client-pod.ts";
 import { type Custom, describeNamespace } from "./namespace-state.ts";
@@ -101,7 +101,7 @@ export class StageNamespace {
   }
 
   applySpreadQuickstart(): Promise<string> {
-    return this.apply(...parseAllDocuments(spreadQuickstart()).map((document) => document.toJS() as object));
+    return this.apply(...readOpenQuickstart());
   }
 
   /** Applies a JSON merge patch to a PikaCluster's spec. */

@@ -31,7 +31,8 @@ function see(spec: object, scene: Scene = {}): TableObservation {
   const { version = "0.8.0", cluster, nowMs = NOW_MS } = scene;
   const { live } = observe({ nodes: {}, image: "pika:1", ...cluster });
   const status = { clusterID: CLUSTER_ID, epoch: 7, version };
-  return { ...seeTable(spec, scene), cluster: { ...live, status }, nowMs };
+  const access = "passwordSecretRef" in spec ? {} : { access: "Open" };
+  return { ...seeTable({ ...access, ...spec }, scene), cluster: { ...live, status }, nowMs };
 }
 
 const plan = (spec: object, scene?: Scene) => planTable(see(spec, scene), hashPassword);
