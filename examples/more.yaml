@@ -1,5 +1,5 @@
 # `pika apply -f examples/more.yaml` adds a fourth node and a third table to the quickstart cluster.
-# It is for a trial only: these tables have no password.
+# Under `pika up`, these tables have no password.
 apiVersion: pika.io/v1alpha1
 kind: PikaCluster
 metadata:

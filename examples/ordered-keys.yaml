@@ -1,4 +1,4 @@
-# Tables whose keys are kept in order. It is for a trial only: these tables have no password.
+# Tables whose keys are kept in order. Under `pika up`, these tables have no password.
 #   pika up -d -f examples/ordered-keys.yaml
 #   redis-cli -p 9221 mset user:42:name Ann user:42:cart 3 user:7:name Bob
 #   redis-cli -p 9221 keys 'user:42:*'

@@ -1,5 +1,5 @@
 # A three-node cluster with two tables. On this machine:  bin/pika up -f examples/quickstart.yaml
-# It is for a trial only: `default` has no password, and the password of `orders` is public. See production.yaml.
+# It is for a trial only: the password of `orders` is public, and under `pika up`, `default` has none. See production.yaml.
 apiVersion: pika.io/v1alpha1
 kind: PikaCluster
 metadata:

@@ -33,7 +33,8 @@ metadata:
 spec:
   clusterRef:
     name: main
-  # Passwords and users are not in the archive. Slots, split keys and leaders come from it.
+  # Passwords and users are not in the archive, so this Secret needs a copy of the source's password.
+  # Slots, split keys and leaders come from it.
   passwordSecretRef:
     name: orders-password
     key: password

@@ -15,7 +15,8 @@ export function Users({ table, users }: { table: TableRow; users: readonly UserV
         <div class="card-body">
           <Notice level="warning">
             This table has no password. Anybody who reaches a node can read and write all its keys
-            {users.length > 0 && ", so its users restrict nobody"}. Set <code>passwordSecretRef</code> in the PikaTable.
+            {users.length > 0 && ", so its users restrict nobody"}. Set <code>passwordSecretRef</code> in the PikaTable,
+            instead of <code>access</code>.
           </Notice>
         </div>
       )}

@@ -218,7 +218,7 @@ export const tableSpec = z
         "Open lets anybody who can connect use the table, and removes the password that it had. It excludes passwordSecretRef. A new standby needs one of the two.",
       ),
     connectionSecret: connectionSecret.describe(
-      "Name of a Secret that the operator maintains for applications, with host, port, username, password, combined-password, uri, url and ca.crt. If unset or empty, there is no such Secret.",
+      "Name of a Secret that the operator maintains for applications, with host, port, username, password, combined-password, uri, url and ca.crt. Defaults to <PikaTable>-connection if the operator generated the table's password. Otherwise, or if empty, there is no such Secret.",
     ),
     connectionSecretOmitsSsl: z
       .boolean()

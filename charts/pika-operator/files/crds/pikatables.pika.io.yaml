@@ -287,7 +287,7 @@ spec:
                     - Open
                 connectionSecret:
                   type: string
-                  description: Name of a Secret that the operator maintains for applications, with host, port, username, password, combined-password, uri, url and ca.crt. If unset or empty, there is no such Secret.
+                  description: Name of a Secret that the operator maintains for applications, with host, port, username, password, combined-password, uri, url and ca.crt. Defaults to <PikaTable>-connection if the operator generated the table's password. Otherwise, or if empty, there is no such Secret.
                   maxLength: 253
                   pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?$
                 connectionSecretOmitsSsl:
