@@ -1,7 +1,8 @@
 # Follows a live Redis into the table orders of the cluster main, until you finish the import. See docs/operations/migrate.md.
 # Change the image and the two URLs, and use a namespace that may connect to both ends.
+# The table's connection Secret has the target's password and ca.crt.
 #   kubectl create secret generic import-source -n shop --from-file=password=redis-password.txt
-#   kubectl create secret generic import-target -n shop --from-file=password=orders-password.txt
+#   kubectl create secret generic import-target -n shop --from-file=password=orders-password.txt --from-file=ca.crt
 #   kubectl apply -n shop -f examples/import-job.yaml
 #   kubectl logs -n shop -f job/import
 # When it prints "in sync", stop the writers, and then:
@@ -47,14 +48,15 @@ spec:
       containers:
         - name: import
           image: registry.example.com/pika:0.8.0
-          # For TLS, write rediss://, mount the CA, and add --source-ca-file or --target-ca-file.
+          # For a source with TLS, write rediss:// and add --source-ca-file. For a target without, do the reverse.
           args:
             - import
             - --follow
             - redis://old-redis:6379
-            - redis://orders@main.production.svc:6379
+            - rediss://orders@main.production.svc:6379
             - --source-password-file=/secrets/source/password
             - --target-password-file=/secrets/target/password
+            - --target-ca-file=/secrets/target/ca.crt
           # The import and finish both look for the state file in the working directory.
           workingDir: /state
           # AKS Automatic refuses a container without both probes. These never restart it.

@@ -54,7 +54,8 @@ rbac:
   #   watch  all. It sees a change at once.
   #   get    all, but it may not list them. It sees a change within 15 s.
   #   named  only those in secretNames. A cluster named c needs c-admin, c-secret, c-ca, c-tls-etcd, c-tls-manager,
-  #          c-tls-node and c-tls-operator. Add c-tls-clients for client TLS, c-tls-issued for tls.certManager, each
+  #          c-tls-node, c-tls-operator and, unless its TLS mode is Disabled, c-tls-clients. The certificate that the operator
+  #          issues by default needs c-tls-ca and c-tls-generated. Add c-tls-issued for tls.certManager, each
   #          connectionSecret, and every Secret that a spec names. If one is not listed, the resource reports Forbidden with its name.
   #          Add c-read-only-token for viewerRoles. Without it, the cluster works and has no such token.
   secrets: watch

@@ -6,10 +6,13 @@
 import { isIP } from "node:net";
 import { formatTime } from "../../node/base/text/format-time.ts";
 import { BINDING_TYPE } from "../api/v1alpha1/table/binding.ts";
+import type { Retention } from "../kube/child-writer.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
 import {
   CA_BUNDLE_SINCE,
   type CertificateRole,
+  CLUSTER_LABEL,
+  type InternalRole,
   labelsOf,
   nameOf,
   PREVIOUS_UNTIL,
@@ -27,8 +30,8 @@ import {
 /** The fields of a cluster that its host names depend on. */
 export type ClusterPlace = Pick<ClusterBlueprint, "namespace" | "name" | "clusterDomain">;
 
-/** The roles that have a certificate. */
-export function certificateRoles(blueprint: Pick<ClusterBlueprint, "spec">): readonly CertificateRole[] {
+/** The roles that have an internal certificate. */
+export function certificateRoles(blueprint: Pick<ClusterBlueprint, "spec">): readonly InternalRole[] {
   return etcdIsManaged(blueprint) ? ["etcd", "manager", "node", "operator"] : ["manager", "node", "operator"];
 }
 
@@ -38,6 +41,7 @@ export type SecretTexts = Readonly<Record<string, string>>;
 /** The sorted subject alternative names of a role's certificate. The operator has only a client certificate, which needs none. */
 export function certificateNames(place: ClusterPlace, role: CertificateRole): readonly string[] {
   if (role === "operator") return [];
+  if (role === "generated") return clusterHosts(place).toSorted();
   const names = hostsOf(place, role).flatMap((host) => [host, `*.${host}`]);
   // These names are for connections from within the pod.
   if (role !== "node") names.push("localhost", "127.0.0.1");
@@ -65,27 +69,46 @@ export function etcdPeerName(place: ClusterPlace): string {
 
 /** The common name of a role's certificate. */
 export function certificateSubject(cluster: string, role: CertificateRole): string {
+  if (role === "generated") return cluster;
   return role === "operator" ? `${cluster}-operator` : nameOf(cluster, role);
 }
 
 type Place = Pick<ClusterBlueprint, "namespace" | "name">;
 
-/**
- * The Secret `<cluster>-ca` with the internal CA. @param previousUntilMs the time for `PREVIOUS_UNTIL` in ms since 1970, if there
- * is a previous CA.
- */
-export function caSecret(
-  place: Place,
-  { texts, previousUntilMs }: { readonly texts: SecretTexts; readonly previousUntilMs?: number | undefined },
-): PlannedChild {
-  const annotations = previousUntilMs === undefined ? {} : { [PREVIOUS_UNTIL]: formatTime(previousUntilMs) };
-  const metadata = childMetadata(place, secretNames.ca(place.name), labelsOf(place.name));
-  const object = { metadata: { ...metadata, annotations }, type: "Opaque", data: encoded(texts) };
-  return { resource: SECRETS, object };
+/** One of a cluster's two CAs. */
+export interface CaKind {
+  readonly secretName: string;
+  /** A word in the CA's subject. */
+  readonly purpose: string;
+  readonly retention?: Retention;
+}
+
+export function internalCa(cluster: string): CaKind {
+  return { secretName: secretNames.ca(cluster), purpose: "inner" };
+}
+
+/** The CA of the generated certificate. Applications trust it, so it stays for as long as the cluster's volumes do. */
+export function clientsCa(cluster: string, policy: Retention["policy"]): CaKind {
+  return { secretName: secretNames.clientsCa(cluster), purpose: "TLS", retention: { policy, label: CLUSTER_LABEL } };
 }
 
 /**
- * The Secret `<cluster>-tls-<role>` with a role's internal certificate.
+ * The Secret with a CA and its key.
+ * @param previousUntilMs the time for `PREVIOUS_UNTIL` in ms since 1970, if there is a previous CA.
+ */
+export function caSecret(
+  place: Place,
+  { secretName, retention }: CaKind,
+  { texts, previousUntilMs }: { readonly texts: SecretTexts; readonly previousUntilMs?: number | undefined },
+): PlannedChild {
+  const annotations = previousUntilMs === undefined ? {} : { [PREVIOUS_UNTIL]: formatTime(previousUntilMs) };
+  const metadata = childMetadata(place, secretName, labelsOf(place.name));
+  const object = { metadata: { ...metadata, annotations }, type: "Opaque", data: encoded(texts) };
+  return { resource: SECRETS, object, ...(retention && { retention }) };
+}
+
+/**
+ * The Secret `<cluster>-tls-<role>` with a certificate that the operator issues.
  * @param bundleSinceMs when the CAs in `ca.crt` last changed, in ms since 1970.
  */
 export function certificateSecret(
@@ -93,7 +116,7 @@ export function certificateSecret(
   role: CertificateRole,
   { texts, bundleSinceMs }: { readonly texts: SecretTexts; readonly bundleSinceMs: number },
 ): PlannedChild {
-  const labels = labelsOf(place.name, role === "operator" ? undefined : role);
+  const labels = labelsOf(place.name, role === "operator" || role === "generated" ? undefined : role);
   const metadata = childMetadata(place, secretNames.certificate(place.name, role), labels);
   const annotations = { [CA_BUNDLE_SINCE]: formatTime(bundleSinceMs) };
   const object = { metadata: { ...metadata, annotations }, type: "kubernetes.io/tls", data: encoded(texts) };
@@ -105,6 +128,19 @@ export function clientHosts({ namespace, name, clusterDomain }: ClusterPlace): r
   return [`${name}.${namespace}.svc.${clusterDomain}`, `${name}.${namespace}.svc`, `${name}.${namespace}`, name];
 }
 
+/**
+ * Every name by which clients inside Kubernetes reach the nodes: those of the Service, those of the headless Service, and the
+ * pod names that nodes announce to cluster and Sentinel clients.
+ */
+export function clusterHosts(place: ClusterPlace): readonly string[] {
+  const headless = clientHosts({ ...place, name: nameOf(place.name, "node") });
+  return [...clientHosts(place), ...headless, ...podWildcards(place)];
+}
+
+function podWildcards(place: ClusterPlace): readonly string[] {
+  return hostsOf(place, "node").map((host) => `*.${host}`);
+}
+
 /** The Secret `<cluster>-tls-clients`, with the certificate that nodes present to clients. */
 export function clientCertificateSecret(place: Place, texts: SecretTexts): PlannedChild {
   const metadata = childMetadata(place, secretNames.clients(place.name), labelsOf(place.name, "node"));
@@ -113,7 +149,7 @@ export function clientCertificateSecret(place: Place, texts: SecretTexts): Plann
 
 type TlsSpec = ClusterBlueprint["spec"]["tls"];
 
-/** Returns the Secret that the certificate for clients comes from, or undefined if the spec names none. */
+/** Returns the Secret with the certificate for clients that the spec names, if it names one. */
 export function sourceSecretName(cluster: string, { secretRef, certManager }: TlsSpec): string | undefined {
   return certManager ? secretNames.issued(cluster) : secretRef?.name;
 }
@@ -140,7 +176,7 @@ export function issuedCertificate(
       secretName: secretNames.issued(name),
       // Java refuses a self-signed certificate without a subject.
       commonName: name,
-      dnsNames: [...clientHosts(place), ...hostsOf(place, "node").map((host) => `*.${host}`), ...externalNames],
+      dnsNames: [...clientHosts(place), ...podWildcards(place), ...externalNames],
       ...(ipAddresses.length > 0 && { ipAddresses }),
       usages: ["digital signature", "key encipherment", "server auth"],
       privateKey: { rotationPolicy: "Always" },

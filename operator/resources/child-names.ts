@@ -9,7 +9,9 @@ export type Role = "node" | "manager" | "etcd";
 /** Every kind of pod that the operator runs. Only nodes, managers and etcd (the `Role`s) take part in rolling updates. */
 export type Component = Role | "archiver" | "restore" | "replicator" | "volume-trial";
 /** The holders of internal certificates. The operator uses its certificate to call the managers. */
-export type CertificateRole = Role | "operator";
+export type InternalRole = Role | "operator";
+/** The certificates that the operator issues: the internal ones, and the generated certificate for clients. */
+export type CertificateRole = InternalRole | "generated";
 
 export const PORTS = {
   client: 6379,
@@ -112,6 +114,11 @@ export const CREATED_FOR = "pika.io/created-for";
  * It keeps the claim from being replaced as too large if it is expanded later.
  */
 export const SATISFIES = "pika.io/satisfies";
+/** Annotations on volume claims that a PikaCluster reads when it adopts them: the earlier cluster's version and TLS mode. */
+export const RECORDED_VERSION = "pika.io/version";
+export const RECORDED_TLS_MODE = "pika.io/tls-mode";
+/** Annotation on volume claims: whether the cluster's Services could be reached from outside Kubernetes. */
+export const RECORDED_EXPOSURE = "pika.io/exposed";
 /** Marks the node pods that mount the certificate for client TLS. */
 export const CLIENT_TLS = "pika.io/client-tls";
 /** Marks the node pods that require client certificates. */
@@ -192,7 +199,9 @@ export const secretNames = {
   readOnlyToken: (cluster: string) => `${cluster}-read-only-token`,
   /** The internal CA with its key. No pod mounts it. */
   ca: (cluster: string) => `${cluster}-ca`,
-  /** A role's internal certificate. */
+  /** The CA that issues the generated certificate for clients, with its key. It outlives the cluster. No pod mounts it. */
+  clientsCa: (cluster: string) => `${cluster}-tls-ca`,
+  /** A role's internal certificate, or the generated certificate for clients. */
   certificate: (cluster: string, role: CertificateRole) => `${cluster}-tls-${role}`,
   /** The operator's copy of the last valid certificate that nodes present to clients, and of the CAs that verify clients. */
   clients: (cluster: string) => `${cluster}-tls-clients`,
@@ -203,7 +212,7 @@ export const secretNames = {
 /** All names of Secrets that a cluster may need. */
 export function listOwnSecrets(cluster: string): string[] {
   const { certificate, ...others } = secretNames;
-  const roles = ["etcd", "manager", "node", "operator"] as const;
+  const roles = ["etcd", "manager", "node", "operator", "generated"] as const;
   return [
     ...Object.values(others).map((nameFor) => nameFor(cluster)),
     ...roles.map((role) => certificate(cluster, role)),

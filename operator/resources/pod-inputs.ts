@@ -6,7 +6,7 @@
  */
 
 import { sha256 } from "../../node/base/auth/mac.ts";
-import { hasCertificateSource } from "../api/v1alpha1/cluster/client-tls.ts";
+import { clientTlsOf } from "../api/v1alpha1/cluster/client-tls.ts";
 import { DEFAULT_ETCD_SIZE } from "../api/v1alpha1/pika-cluster.ts";
 import { canonicalJson } from "../kube/core/intent.ts";
 import type { Role } from "./child-names.ts";
@@ -41,7 +41,7 @@ function inputsOf(blueprint: ClusterBlueprint, role: Role): Readonly<Record<stri
         config: blueprint.nodeFlags,
         engine: blueprint.engine,
         // Hash only whether there is a certificate. Nodes pick up a new certificate or TLS mode without a restart.
-        clientTls: hasCertificateSource(spec.tls) || undefined,
+        clientTls: clientTlsOf(blueprint).source && true,
         clientCertificates: spec.tls.clientCertificates && true,
       };
     case "manager":

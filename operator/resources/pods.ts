@@ -5,7 +5,7 @@
  */
 
 import { dropAbsent } from "../../node/base/plain-data.ts";
-import { CLIENT_CA_FILE, hasCertificateSource } from "../api/v1alpha1/cluster/client-tls.ts";
+import { CLIENT_CA_FILE, clientTlsOf } from "../api/v1alpha1/cluster/client-tls.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import { withInherited } from "../kube/core/inherited-keys.ts";
 import { affinityOf } from "./affinity.ts";
@@ -211,8 +211,9 @@ const CLIENT_TLS_FOLDER = "/etc/pika/client-tls";
  * A node starts in the mode `preferred`, which accepts both TLS and plain connections.
  * It receives the spec's mode later, as a live option.
  */
-export function clientTlsParts({ name, spec }: ClusterBlueprint): ClientTlsParts {
-  if (!hasCertificateSource(spec.tls)) return { flags: {}, annotations: {}, mounts: [], volumes: [] };
+export function clientTlsParts(blueprint: ClusterBlueprint): ClientTlsParts {
+  const { name, spec } = blueprint;
+  if (!clientTlsOf(blueprint).source) return { flags: {}, annotations: {}, mounts: [], volumes: [] };
   const { clientCertificates } = spec.tls;
   return {
     flags: {

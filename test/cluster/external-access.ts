@@ -31,7 +31,7 @@ export async function followNodePorts(cluster: Cluster, place: StageNamespace, k
   const listPods = async () => (await place.pods("node")).map(({ metadata }) => metadata.uid);
   const pods = await listPods();
   await route("Redirect");
-  await place.edit("demo", { service: { announce: { type: "NodePort" } } });
+  await place.edit("demo", { service: { announce: { type: "NodePort" } }, tls: { mode: "Preferred" } });
   await place.ready("demo", ["default"]);
   const { externalAddresses = [] } = (await place.status("demo")) as { externalAddresses?: ExternalAddress[] };
   const addresses = externalAddresses.map(({ host, port }) => `${host}:${port}`).sort();

@@ -209,10 +209,9 @@ describe.runIf(hasControlPlane())("the CustomResourceDefinitions", () => {
       suspend: false,
       deletionPolicy: "Retain",
     });
-    expect((await create(CLUSTERS, { nodes: { storage: {} }, tls: {} })).spec).toMatchObject({
-      nodes: { storage: { size: "10Gi", onScaleIn: "Retain" } },
-      tls: { mode: "Disabled" },
-    });
+    const { spec: filled } = await create(CLUSTERS, { nodes: { storage: {} }, tls: {} });
+    expect(filled).toMatchObject({ nodes: { storage: { size: "10Gi", onScaleIn: "Retain" } } });
+    expect(filled).not.toHaveProperty("tls.mode");
   });
 
   test("the scale subresource changes the number of nodes", async () => {

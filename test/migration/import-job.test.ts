@@ -10,6 +10,7 @@ import { expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { addImport, type FollowOptions } from "../../operator/cli/import-verb.ts";
 import { Output } from "../../operator/cli/output.ts";
+import { clusterHosts } from "../../operator/resources/certificates.ts";
 import { VirtualClock } from "../support/clocks/virtual-clock.ts";
 
 interface Container {
@@ -48,6 +49,11 @@ test("the import Job runs --follow with the passwords from its Secrets, and keep
     passwordFile: `${container.volumeMounts.find(({ name }) => name === volume)?.mountPath}/password`,
   });
   await expect.poll(() => followed).toMatchObject([{ source: inVolume("source"), target: inVolume("target") }]);
+  const { url, caFile } = (followed[0]?.target ?? {}) as { url?: string; caFile?: string };
+  expect(clusterHosts({ name: "main", namespace: "production", clusterDomain: "" })).toContain(
+    new URL(url ?? "").hostname,
+  );
+  expect([url?.split(":")[0], caFile]).toEqual(["rediss", "/secrets/target/ca.crt"]);
   expect(container.volumeMounts).toContainEqual({ name: "state", mountPath: container.workingDir });
   const persistentVolumeClaim = { claimName: claim.metadata.name };
   expect(job.spec.template.spec.volumes).toContainEqual({ name: "state", persistentVolumeClaim });

@@ -14,6 +14,8 @@ import { MAX_NODES } from "../../../node/meta/schemas.ts";
 import { STORAGE_ENGINES } from "../../../node/meta/storage-engine.ts";
 import { backupSpec } from "./backup.ts";
 import { announceSpec } from "./cluster/announce.ts";
+import { TLS_MODES } from "./cluster/client-tls.ts";
+import { extraHosts } from "./cluster/extra-hosts.ts";
 import { inheritedMetadata } from "./cluster/inherited-metadata.ts";
 import { MAX_SIZE_TOO_SMALL, NODE_STORAGE_RULES } from "./cluster/max-size.ts";
 import { monitoringSpec } from "./cluster/monitoring.ts";
@@ -185,15 +187,16 @@ const etcd = z
 const tls = z
   .strictObject({
     mode: z
-      .enum(["Disabled", "Preferred", "Required"])
-      .default("Disabled")
+      .enum(TLS_MODES)
+      .optional()
       .describe(
-        "Whether clients may or must use TLS. A change needs no restart. Connections within the cluster always use TLS.",
+        "Whether clients may or must use TLS. If unset, an existing cluster keeps its mode, and a new one gets Preferred, or Required if spec.service exposes it. Without secretRef or certManager, the operator issues the certificate, and a change to or from Disabled restarts the nodes one at a time.",
       ),
+    extraHosts: extraHosts.optional(),
     secretRef: nameRef
       .optional()
       .describe(
-        "Secret with tls.crt and tls.key. An optional ca.crt is copied to connection Secrets. Adding or removing this field restarts the nodes one at a time.",
+        "Secret with tls.crt and tls.key. An optional ca.crt is copied to connection Secrets. In mode Disabled, adding or removing this field restarts the nodes one at a time.",
       ),
     certManager: z
       .strictObject({

@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { isRunning } from "../../../node/base/process/process-mark.ts";
+import { clientTlsOf } from "../../api/v1alpha1/cluster/client-tls.ts";
 import { formatProblem, readManifest } from "../../api/v1alpha1/manifest.ts";
 import { nameOfTable } from "../../api/v1alpha1/pika-table.ts";
 import type { TableAccess, TableLogin } from "../cluster-finder.ts";
@@ -42,7 +43,9 @@ export function openLocalTable(state: StateDirectory, login: TableLogin): TableA
   };
   const requiresCertificate = spec.tls.clientCertificates !== undefined;
   const served =
-    spec.tls.mode === "Disabled" ? undefined : { cert: read("tls.crt"), ca: read("ca.crt"), requiresCertificate };
+    clientTlsOf({ spec }).mode === "Disabled"
+      ? undefined
+      : { cert: read("tls.crt"), ca: read("ca.crt"), requiresCertificate };
   const place = { side: login.side, label: node.name, host: record.host ?? DEFAULT_HOST, port: node.clientPort };
   const password = planned.password || ANY_PASSWORD;
   return { table, address: { ...place, ...chooseTls(login, served), user, password, database: undefined } };

@@ -4,13 +4,20 @@ import { secretIdOf } from "../../../node/base/auth/cluster-secret.ts";
 import type { Clock } from "../../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { TlsMaterial } from "../../../node/base/tls/credentials.ts";
+import { clientTlsOf, isExposed } from "../../api/v1alpha1/cluster/client-tls.ts";
 import { previousKeyOf } from "../../api/v1alpha1/passwords.ts";
 import { controllerUidOf, type KubeObject, keyOf, type Resource } from "../../kube/core/api-object.ts";
 import type { ObjectReader } from "../../kube/object-reader.ts";
 import { SECRETS, type Secret } from "../../kube/secret-reader.ts";
 import { managerUrls } from "../../resources/addresses.ts";
-import { certificateRoles, sourceSecretName } from "../../resources/certificates.ts";
-import { nameOf, nodeSetName, secretNames } from "../../resources/child-names.ts";
+import {
+  type CaKind,
+  certificateRoles,
+  clientsCa,
+  internalCa,
+  sourceSecretName,
+} from "../../resources/certificates.ts";
+import { type CertificateRole, nameOf, nodeSetName, secretNames } from "../../resources/child-names.ts";
 import { ADMIN_KEY, CLUSTER_SECRET_KEY, decodeClusterSecrets } from "../../resources/configuration.ts";
 import { CONFIG_MAPS, DISRUPTION_BUDGETS, JOBS, SERVICES, STATEFUL_SETS } from "../../resources/kinds.ts";
 import { BY_CLUSTER, type Caches } from "../caches.ts";
@@ -37,6 +44,8 @@ import {
 } from "../table/core/table-observation.ts";
 import { CertificateReader, textsOf } from "../tls/certificate-reader.ts";
 import { ClientCertificateReader } from "../tls/client-certificate-reader.ts";
+import type { GeneratedObservation } from "../tls/core/client-certificate-facts.ts";
+import { chooseDefaultTlsMode } from "../tls/core/default-mode.ts";
 import { announcedAddresses } from "./core/external-addresses.ts";
 import { neededSecrets } from "./core/validate-cluster.ts";
 
@@ -73,15 +82,17 @@ export class ClusterObserver {
     const openTables = tables?.filter(({ spec }) => spec.passwordHashes.length === 0).map(({ name }) => name);
     const seen = { ...objects, manager, orphanedTables, openTables, optOuts: this.#declaredTables(live, isOptedOut) };
     const machineZones = await this.#deps.machineZones?.read(seen, signal);
-    return { ...seen, machineZones, ...(spec.service.announce && this.#observeExternal(seen)) };
+    const isExternal = isExposed(spec) || spec.tls.extraHosts !== undefined;
+    return { ...seen, machineZones, ...(isExternal && this.#observeExternal(seen)) };
   }
 
-  /** Observes the state that only `spec.service.announce` needs. */
+  /** Observes the state that matters only for clients outside Kubernetes. */
   #observeExternal(seen: ClusterObservation): Partial<ClusterObservation> {
-    const { live, clientTls } = seen;
+    const { live, spec, clientTls } = seen;
     const store = this.#deps.caches.of(live.metadata.namespace ?? "").children.get(SERVICES.plural);
     const services = store?.byIndex(BY_CLUSTER, keyOf(live)) ?? [];
-    const hosts = new Set([...announcedAddresses(seen).values()].map(({ host }) => host));
+    const announced = [...announcedAddresses(seen).values()].map(({ host }) => host);
+    const hosts = new Set([...announced, ...(spec.tls.extraHosts ?? [])]);
     return {
       services: services.filter((service) => controllerUidOf(service) === live.metadata.uid),
       machineAddresses: this.#deps.machineZones?.externalAddresses(),
@@ -150,15 +161,15 @@ export class ClusterObserver {
     }
     const isNew = live.status?.clusterID === undefined;
     const ownSecret = async (secret: string) => (isNew ? undefined : this.#ownSecret(live, secret, signal));
-    const [cluster, admin, certificates] = await Promise.all([
+    const [cluster, admin, internal] = await Promise.all([
       ownSecret(secretNames.cluster(name)),
       // Skip the generated admin Secret if the user supplies the password.
       // That Secret does not exist then, so each read would cost an API request.
       spec.auth?.adminSecretRef ? undefined : ownSecret(secretNames.admin(name)),
-      this.#observeCertificates(live, spec, async (secret) => {
-        return isNew ? undefined : ((await this.#find(live, { resource: SECRETS, name: secret }, signal)) as Secret);
-      }),
+      this.#observeCertificates(live, { ca: internalCa(name), roles: certificateRoles({ spec }) }, signal),
     ]);
+    const claims = caches.claims.byIndex(BY_CLUSTER, key);
+    const defaultTlsMode = chooseDefaultTlsMode({ live, spec, claims });
     return {
       live,
       spec,
@@ -169,7 +180,7 @@ export class ClusterObserver {
       hasRestores: caches.tables.byIndex(BY_CLUSTER, key).some(awaitsRestore),
       hasStandbys: caches.tables.byIndex(BY_CLUSTER, key).some(awaitsPromotion),
       isNodeBudgetOpen: isOpen(budget, live),
-      claims: caches.claims.byIndex(BY_CLUSTER, key),
+      claims,
       managerConfig: (config as { data?: Record<string, string> } | undefined)?.data,
       managerAnnotations: config?.metadata.annotations,
       clusterSecret: cluster?.data?.[CLUSTER_SECRET_KEY],
@@ -177,9 +188,11 @@ export class ClusterObserver {
       previousAdminSecret: admin?.data?.[previousKeyOf(ADMIN_KEY)],
       secretVersions: { cluster: cluster?.metadata.resourceVersion, admin: admin?.metadata.resourceVersion },
       secretIds: decodeClusterSecrets(cluster?.data?.[CLUSTER_SECRET_KEY]).map(secretIdOf),
-      ...certificates,
+      certificates: internal.facts,
+      certificateSecrets: internal.secrets,
       userSecrets,
-      clientTls: await this.#observeClientTls(live, spec, signal),
+      defaultTlsMode,
+      clientTls: await this.#observeClientTls({ live, spec, defaultTlsMode }, signal),
       nowMs: this.#deps.clock.wallMs(),
     };
   }
@@ -218,25 +231,22 @@ export class ClusterObserver {
     return [...cached, ...found.filter((set) => set !== undefined)] as readonly StatefulSet[];
   }
 
+  /** Reads a CA and its certificates. Reads nothing until the cluster has an id, because no child is created before that. */
   async #observeCertificates(
     live: LiveCluster,
-    spec: ClusterSpec,
-    find: (name: string) => Promise<Secret | undefined>,
-  ): Promise<Pick<ClusterObservation, "certificates" | "certificateSecrets">> {
-    const { name = "" } = live.metadata;
-    const ca = secretNames.ca(name);
-    const roles = certificateRoles({ spec });
-    const names = [ca, ...roles.map((role) => secretNames.certificate(name, role))];
-    const found = await Promise.all(names.map(async (secret) => [secret, await find(secret)] as const));
-    const secrets = new Map(found.flatMap(([secret, value]) => (value ? [[secret, value] as const] : [])));
-    const beside = secrets.get(ca);
-    const certificates = {
-      ca: this.#certificates.ca(beside, live),
-      roles: roles.map((role) =>
-        this.#certificates.role(role, secrets.get(secretNames.certificate(name, role)), { owner: live, beside }),
-      ),
+    { ca, roles }: { readonly ca: CaKind; readonly roles: readonly CertificateRole[] },
+    signal: AbortSignal,
+  ): Promise<Omit<GeneratedObservation, "place">> {
+    const secretOf = (role: CertificateRole) => secretNames.certificate(live.metadata.name ?? "", role);
+    const names = live.status?.clusterID === undefined ? [] : [ca.secretName, ...roles.map(secretOf)];
+    const found = await Promise.all(names.map((name) => this.#find(live, { resource: SECRETS, name }, signal)));
+    const secrets = new Map(found.flatMap((one) => (one ? [[one.metadata.name ?? "", one as Secret] as const] : [])));
+    const beside = secrets.get(ca.secretName);
+    const facts = {
+      ca: this.#certificates.ca(beside, live, ca.retention !== undefined),
+      roles: roles.map((role) => this.#certificates.role(role, secrets.get(secretOf(role)), { owner: live, beside })),
     };
-    return { certificates, certificateSecrets: secrets };
+    return { facts, secrets };
   }
 
   /**
@@ -245,21 +255,28 @@ export class ClusterObserver {
    * because the operator's RBAC rules may allow only Secrets that are listed by name.
    */
   async #observeClientTls(
-    live: LiveCluster,
-    { tls }: ClusterSpec,
+    declared: Pick<ClusterObservation, "live" | "spec" | "defaultTlsMode">,
     signal: AbortSignal,
   ): Promise<ObservedObjects["clientTls"]> {
+    const { live, spec } = declared;
     const { namespace = "", name = "" } = live.metadata;
-    const source = sourceSecretName(name, tls);
+    const { source } = clientTlsOf(declared);
     if (source === undefined && live.status?.tls?.clients === undefined) return undefined;
     const { caches, clusterDomain } = this.#deps;
-    const read = (secret: Secret) => this.#clientCertificates.read(secret, { namespace, name, clusterDomain });
+    const place = { namespace, name, clusterDomain };
+    const read = (secret: Secret) => this.#clientCertificates.read(secret, place);
     const readNamed = (secret: string) => caches.of(namespace).secrets.read(namespace, secret, { signal });
-    const given = source === undefined ? undefined : await readNamed(source);
-    const ref = tls.clientCertificates?.caSecretRef;
+    const issuer = { ca: clientsCa(name, spec.deletionPolicy), roles: ["generated"] } as const;
+    const generated =
+      source === "generated" ? { place, ...(await this.#observeCertificates(live, issuer, signal)) } : undefined;
+    const isOwn = generated?.facts.roles[0]?.kind === "Known";
+    const own = isOwn ? generated.secrets.get(secretNames.certificate(name, "generated")) : undefined;
+    const named = sourceSecretName(name, spec.tls);
+    const given = named === undefined ? own : await readNamed(named);
+    const ref = spec.tls.clientCertificates?.caSecretRef;
     const caBundle = ref && this.#clientCertificates.readCas(await readNamed(ref.name), ref);
     const secret = await this.#ownSecret(live, secretNames.clients(name), signal);
-    return { given: given && read(given), kept: secret && { secret, certificate: read(secret) }, caBundle };
+    return { generated, given: given && read(given), kept: secret && { secret, certificate: read(secret) }, caBundle };
   }
 
   /**

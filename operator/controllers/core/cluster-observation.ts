@@ -15,6 +15,7 @@ import type { z } from "zod";
 import type { NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
 import type { MachineZones } from "../../../node/meta/api/machines-api.ts";
 import type { ClusterReply, NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
+import type { TlsMode } from "../../api/v1alpha1/cluster/client-tls.ts";
 import type { clusterStatus } from "../../api/v1alpha1/cluster/status.ts";
 import type { PikaCluster } from "../../api/v1alpha1/pika-cluster.ts";
 import type { tableStatus } from "../../api/v1alpha1/table/status.ts";
@@ -168,6 +169,8 @@ export interface ClusterObservation {
   readonly certificateSecrets: ReadonlyMap<string, Secret>;
   /** The Secrets that the spec names, by name. */
   readonly userSecrets: ReadonlyMap<string, UserSecret>;
+  /** The TLS mode if the spec names none (default-mode.ts). `clientTlsOf` combines the two. */
+  readonly defaultTlsMode?: TlsMode;
   /** The state of the Secrets for client TLS. Absent if the cluster has no certificate for clients, and the spec asks for none. */
   readonly clientTls?: ClientTlsObservation | undefined;
   /** Absent if the cluster neither has nor wants a cert-manager Certificate. */
@@ -188,7 +191,7 @@ export interface ClusterObservation {
   /** The zone labels of the machines that nodes run on (machine-zones.ts). */
   readonly machineZones?: MachineZones | undefined;
   /**
-   * The cluster's Services. Observed only with `spec.service.announce`,
+   * The cluster's Services. Observed only if the spec exposes the cluster or has `tls.extraHosts`,
    * as are `machineAddresses` and `uncertifiedHosts`.
    */
   readonly services?: readonly Service[];

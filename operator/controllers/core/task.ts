@@ -94,6 +94,7 @@ const FINAL_REASONS = [
   "MetadataLost",
   "NotSupported",
   "RestoreFailed",
+  "TlsModeMissing",
   "UnsupportedVersion",
   "VersionTooOld",
 ] as const;

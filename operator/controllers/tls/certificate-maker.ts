@@ -1,5 +1,5 @@
 /**
- * Issues a cluster's internal certificates as planned, and returns the desired Secrets.
+ * Issues the certificates of one of a cluster's CAs as planned, and returns the desired Secrets.
  * - Each write is conditional on the resourceVersion that the plan saw.
  * - Secrets that need no change are returned too, so that manual edits are reverted.
  * - The CA's Secret is created empty, and then filled by a conditional write. If two operators race, only one CA is stored.
@@ -12,11 +12,13 @@ import type { Metadata } from "../../kube/core/inherited-keys.ts";
 import type { ObjectStore } from "../../kube/object-store.ts";
 import { SECRETS, type Secret } from "../../kube/secret-reader.ts";
 import {
+  type CaKind,
   type ClusterPlace,
   caSecret,
   certificateNames,
   certificateSecret,
   certificateSubject,
+  internalCa,
   type SecretTexts,
 } from "../../resources/certificates.ts";
 import { secretNames } from "../../resources/child-names.ts";
@@ -34,6 +36,10 @@ import {
 
 export interface CertificateCall {
   readonly place: ClusterPlace;
+  /** Defaults to the internal CA. */
+  readonly ca?: CaKind;
+  /** The subject alternative names of the certificates. Defaults to those of each role. */
+  readonly names?: readonly string[];
   readonly observation: CertificateObservation;
   /** The Secrets from which `observation` was parsed, by name. */
   readonly secrets: ReadonlyMap<string, Secret>;
@@ -57,28 +63,32 @@ export async function makeCertificates(plan: CertificatePlan, call: CertificateC
   return children;
 }
 
-function caTexts({ secrets, place }: CertificateCall): SecretTexts {
-  const secret = secrets.get(secretNames.ca(place.name));
+function kindOf({ ca, place }: CertificateCall): CaKind {
+  return ca ?? internalCa(place.name);
+}
+
+function caTexts(call: CertificateCall): SecretTexts {
+  const secret = call.secrets.get(kindOf(call).secretName);
   return secret ? textsOf(secret) : {};
 }
 
 async function makeCa(step: CaStep | undefined, call: CertificateCall): Promise<PlannedChild | undefined> {
   const { place, writer, owner, store, signal, inherited } = call;
   if (step && step.version === undefined) {
-    const empty = caSecret(place, { texts: {} }).object;
-    await writer.reserve(empty, { owner, resource: SECRETS, store, signal, inherited });
+    const { object, retention } = caSecret(place, kindOf(call), { texts: {} });
+    await writer.reserve(object, { owner, resource: SECRETS, store, signal, inherited, retention });
     return undefined;
   }
   if (!step) return keepCa(call.observation.ca, call);
   const previousUntilMs = step.kind === "switch" ? step.previousUntilMs : undefined;
-  const child = caSecret(place, { texts: await changedCa(step, call), previousUntilMs });
+  const child = caSecret(place, kindOf(call), { texts: await changedCa(step, call), previousUntilMs });
   return { ...child, resourceVersion: step.version };
 }
 
 function keepCa(facts: CaFacts, call: CertificateCall): PlannedChild | undefined {
   if (facts.kind !== "Known") return undefined;
   const { previousUntilMs, version } = facts;
-  const child = caSecret(call.place, { texts: caTexts(call), previousUntilMs });
+  const child = caSecret(call.place, kindOf(call), { texts: caTexts(call), previousUntilMs });
   return { ...child, resourceVersion: version };
 }
 
@@ -105,9 +115,9 @@ async function changedCa(step: CaStep, call: CertificateCall): Promise<SecretTex
   }
 }
 
-function newCa({ place, nowMs }: CertificateCall): Promise<Issued> {
-  const notBeforeMs = nowMs - BACKDATED_MS;
-  return issueCa(place.name, { notBeforeMs, notAfterMs: notBeforeMs + CA_LIFE_MS });
+function newCa(call: CertificateCall): Promise<Issued> {
+  const notBeforeMs = call.nowMs - BACKDATED_MS;
+  return issueCa(call.place.name, { notBeforeMs, notAfterMs: notBeforeMs + CA_LIFE_MS }, kindOf(call).purpose);
 }
 
 /** Finds the PEM of the CA with this fingerprint in the roles' CA bundles. */
@@ -132,7 +142,7 @@ async function issueRole(step: RoleStep, call: CertificateCall): Promise<Planned
   const { notBeforeMs, notAfterMs } = step;
   const order = {
     commonName: certificateSubject(place.name, role),
-    names: certificateNames(place, role),
+    names: call.names ?? certificateNames(place, role),
     notBeforeMs,
     notAfterMs,
   };

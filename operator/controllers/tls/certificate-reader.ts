@@ -1,5 +1,5 @@
 /**
- * Parses the Secrets of the internal certificates: it checks the PEM, matches keys to certificates, and finds each issuer.
+ * Parses the Secrets of the certificates that the operator issues: it checks the PEM, matches keys to certificates, and finds each issuer.
  * Each version of a Secret is parsed once. Invalid contents never throw, and are reported in the result instead.
  */
 
@@ -8,13 +8,14 @@ import { messageOf } from "../../../node/base/errors.ts";
 import { controllerUidOf, type KubeObject, keyOf } from "../../kube/core/api-object.ts";
 import type { Secret } from "../../kube/secret-reader.ts";
 import type { SecretTexts } from "../../resources/certificates.ts";
-import { CA_BUNDLE_SINCE, type CertificateRole, PREVIOUS_UNTIL } from "../../resources/child-names.ts";
+import { CA_BUNDLE_SINCE, type CertificateRole, CLUSTER_LABEL, PREVIOUS_UNTIL } from "../../resources/child-names.ts";
 import {
   type CaFacts,
   type CertificateFacts,
   joinNames,
   type KnownCa,
   type RoleFacts,
+  toCanonicalName,
 } from "./core/certificate-facts.ts";
 
 /** A Secret's values, decoded from base64 to text. */
@@ -65,10 +66,13 @@ export class CertificateReader {
   /**
    * Parses the CA's Secret.
    * @param owner the PikaCluster that must control the Secret.
+   * @param isRetained whether the Secret may instead have no controller, and the cluster's label.
    */
-  ca(secret: Secret | undefined, owner: KubeObject): CaFacts {
+  ca(secret: Secret | undefined, owner: KubeObject, isRetained = false): CaFacts {
     if (!secret) return { kind: "Absent", version: undefined };
-    const foreign = describeForeign(secret, owner);
+    const isLabelled = secret.metadata.labels?.[CLUSTER_LABEL] === owner.metadata.name;
+    const isLeft = isRetained && isLabelled && controllerUidOf(secret) === undefined;
+    const foreign = isLeft ? undefined : describeForeign(secret, owner);
     if (foreign) return { kind: "Foreign", message: foreign };
     const known = this.#known.get(secret);
     const facts = (known?.facts as CaFacts | undefined) ?? readCa(secret);
@@ -175,7 +179,11 @@ function readCertificate(texts: SecretTexts, caBundle: readonly X509Certificate[
     const [, value = ""] = /^(?:DNS|IP Address):(.*)$/.exec(name) ?? [];
     return value === "" ? [] : [value];
   });
-  return { ...factsOf(certificate), issuer: issuer && fingerprintOf(issuer), names: joinNames(names) };
+  return {
+    ...factsOf(certificate),
+    issuer: issuer && fingerprintOf(issuer),
+    names: joinNames(names.map(toCanonicalName)),
+  };
 }
 
 function tryTo<T>(read: () => T): T | undefined {

@@ -44,7 +44,8 @@ export class ClientCertificateReader {
     if (typeof parsed === "string") return [];
     const { leaf } = parsed;
     // checkIP throws if its argument is not an IP address.
-    const check = (host: string) => (isIP(host) ? leaf.checkIP(host) : leaf.checkHost(host, { subject: "never" }));
+    const check = (host: string) =>
+      isIP(host) ? leaf.checkIP(host) : leaf.checkHost(host.replace(/^\*/, "any"), { subject: "never" });
     return hosts.filter((host) => check(host) === undefined);
   }
 }

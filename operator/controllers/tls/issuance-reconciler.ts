@@ -23,7 +23,7 @@ import { findIssuanceFault, ISSUANCE_POLL_MS } from "./core/issuance.ts";
 export interface IssuanceCall {
   readonly runtime: Pick<OperatorRuntime, "children" | "reader">;
   readonly clusterDomain: string;
-  /** The external host names and IP addresses (`spec.service.announce`) that the certificate must also cover. */
+  /** The external host names and IP addresses (`spec.service.announce`, `spec.tls.extraHosts`) that the certificate must also cover. */
   readonly externalHosts: readonly string[];
   readonly signal: AbortSignal;
 }

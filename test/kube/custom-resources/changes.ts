@@ -276,7 +276,7 @@ export const CHANGED: readonly (readonly [what: string, resource: Resource, from
       CLUSTERS,
       { nodes: {}, tls: { mode: "Required", secretRef: { name: "s" } } },
       { nodes: {}, tls: { mode: "Required" } },
-      "Required needs a certificate",
+      "",
     ],
     [
       "TLS switches from a Secret to cert-manager",

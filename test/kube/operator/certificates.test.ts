@@ -95,10 +95,15 @@ describe.runIf(hasControlPlane())("the operator's internal certificates", () => 
     expect(await sets()).toEqual(hashes);
     expect(conditionOf(await place.custom("pikaclusters", "demo"), "Ready")?.status).toBe("True");
     const events = () => place.list<KubeObject & { reason: string; note: string }>("events.k8s.io/v1", "events");
-    const event = await waitFor(async () => (await events()).find(({ reason }) => reason === "CertificatesRenewed"));
-    expect(event.note).toMatch(
-      /^issued certificates for etcd, manager, node, operator, valid until 20.*: two thirds of its lifetime had passed$/,
-    );
+    const notes = async () =>
+      (await events()).flatMap(({ reason, note }) => (reason === "CertificatesRenewed" ? note : []));
+    const renewalOf = (roles: string) =>
+      expect.stringMatching(
+        `^issued certificates for ${roles}, valid until 20.*: two thirds of its lifetime had passed$`,
+      );
+    await expect
+      .poll(notes, { timeout: 30_000 })
+      .toEqual(expect.arrayContaining(["etcd, manager, node, operator", "clients"].map(renewalOf)));
   }, 200_000);
 
   test("are reissued if they are deleted, corrupt or expired", async () => {

@@ -3,8 +3,10 @@
  * The test acts as the load balancer controller.
  */
 
+import { X509Certificate } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { textsOf } from "../../../operator/controllers/tls/certificate-reader.ts";
 import { hasHelm } from "../../chart/helm.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
@@ -77,6 +79,10 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
 
   test("each node announces its load balancer's address once the address is assigned, and again when it changes", async () => {
     await edit({ service: { type: "LoadBalancer", announce: { hostTemplate: null } } });
+    await until("TlsModeMissing");
+    expect((await service("demo")).spec).toMatchObject({ type: "ClusterIP" });
+    await untilServices([]);
+    await edit({ tls: { mode: "Required" } });
     const pending = await until("LoadBalancerPending");
     expect(conditionOf(pending, "AccessAtRisk")?.message).toContain("(open)");
     expect((await service("demo")).spec.ports[0].targetPort).toBe(6379);
@@ -91,6 +97,10 @@ describe.runIf(hasControlPlane() && hasHelm())("external addresses", { timeout: 
     expect((await service("demo")).spec.ports).toMatchObject([{ port: 6379, targetPort: 9224 }]);
     await assign(1, "203.0.113.21");
     await untilReported(["203.0.113.10:6379", "203.0.113.21:6379"]);
+    await untilEqual(async () => {
+      const served = textsOf(await place.api.get(place.path("v1", "secrets", "demo-tls-clients")));
+      return new X509Certificate(served["tls.crt"] ?? "").checkIP("203.0.113.21");
+    }, "203.0.113.21");
   });
 
   test("a scale-out creates a Service for the new node, and a scale-in deletes that Service", async () => {

@@ -86,7 +86,9 @@ describe.runIf(hasControlPlane() && hasHelm())(
     test("reports in a table's status that its Secret is not listed in `rbac.secretNames`, and recovers once that is fixed", async () => {
       const place = await ground.place();
       const own = ["demo-admin", "demo-secret", "demo-ca"];
-      const roles = ["node", "manager", "etcd", "operator"].map((role) => `demo-tls-${role}`);
+      const roles = ["node", "manager", "etcd", "operator", "ca", "generated", "clients"].map(
+        (role) => `demo-tls-${role}`,
+      );
       const values = { "rbac.secrets": "named", "rbac.secretNames": [...own, ...roles] };
       const account = await OperatorAccount.create(place, { values });
       await start(place, account);
@@ -96,7 +98,7 @@ describe.runIf(hasControlPlane() && hasHelm())(
         table({ passwordSecretRef: { name: "given", key: "password" } }),
       ]);
       await place.ready("pikaclusters", "demo");
-      // `rbac.secretNames` is the list for version 0.3.0, which lacks the read-only token's Secret. That only causes an event.
+      // `rbac.secretNames` lacks the read-only token's Secret. That only causes an event.
       const isReported = async () =>
         /no current read-only token.*demo-read-only-token/.test(JSON.stringify(await place.list("v1", "events")));
       await waitFor(isReported, { what: "an event about the read-only token" });

@@ -4,6 +4,7 @@ import { describe, expect, test } from "vitest";
 import { sha256 } from "../../../node/base/auth/mac.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { textsOf } from "../../../operator/controllers/tls/certificate-reader.ts";
+import { listOwnSecrets } from "../../../operator/resources/child-names.ts";
 import { TestCa } from "../../support/network/certificates.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
@@ -88,18 +89,18 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     expect(table()).toMatchObject({ quota: { maxBytes: 1e9 }, clientRouting: "Standalone" });
     expect([hashes(), await login("bob-app")]).toEqual([
       { ann: [sha256("a")], bob: [sha256("b")] },
-      "redis://orders_bob:b",
+      "rediss://orders_bob:b",
     ]);
 
     await place.apply([
       secretWith("ann", { k: "a2", "k-previous": "a" }),
       secretWith("orders", { k: "t2", "k-previous": "t" }),
     ]);
-    await becomes(() => login("ann-app"), "redis://orders_ann:a2");
+    await becomes(() => login("ann-app"), "rediss://orders_ann:a2");
     expect((await readSecret(place, "ann-app"))?.["combined-password"]).toBe("pika~orders_ann~a2");
     expect(table()?.users?.map(({ readFrom }) => readFrom)).toEqual([undefined, "Local"]);
     expect(hashes().ann).toEqual([sha256("a2"), sha256("a")]);
-    await becomes(() => login("app"), "redis://orders:t2");
+    await becomes(() => login("app"), "rediss://orders:t2");
     expect(table()?.passwordHashes).toEqual([sha256("t2"), sha256("t")]);
     const { password = "" } = (await readSecret(place, "demo-admin")) ?? {};
     await place.api.patch(place.path("v1", "secrets", "demo-admin"), {
@@ -119,7 +120,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
       /^spec.users\[0\].rules: .*\nspec.users\[0\].passwordSecretRef: /,
     );
     await becomes(hashes, { ann: [sha256("a2"), sha256("a")] });
-    expect([await login("bob-app"), await login("ann-app")]).toEqual([undefined, "redis://orders_ann:a2"]);
+    expect([await login("bob-app"), await login("ann-app")]).toEqual([undefined, "rediss://orders_ann:a2"]);
     expect(refused.status?.userBindings).toEqual([{ name: "ann-app" }]);
     await becomes(
       async () =>
@@ -199,9 +200,7 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
 
   test("with rbac.secrets=named, a forbidden Secret blocks only the user that needs it", async () => {
     const place = await ground.place();
-    const own = ["admin", "secret", "ca", "tls-etcd", "tls-manager", "tls-node", "tls-operator"].map(
-      (name) => `demo-${name}`,
-    );
+    const own = listOwnSecrets("demo");
     const values = { "rbac.secrets": "named", "rbac.secretNames": [...own, "bob", "bob-app"] };
     await place.operator({
       credentials: (await OperatorAccount.create(place, { values })).credentials,

@@ -937,22 +937,28 @@ spec:
                   x-kubernetes-validations:
                     - rule: "!(has(self.secretRef) && has(self.certManager))"
                       message: "at most one of secretRef and certManager may be set: remove one"
-                    - rule: "!has(self.mode) || self.mode != 'Required' || has(self.secretRef) || has(self.certManager)"
-                      message: "mode Required needs a certificate: set secretRef or certManager"
                     - rule: "!has(self.clientCertificates) || (has(self.mode) && self.mode == 'Required')"
                       message: "clientCertificates needs mode Required, because a plain connection has no certificate: set it"
                   properties:
                     mode:
                       type: string
-                      description: Whether clients may or must use TLS. A change needs no restart. Connections within the cluster always use TLS.
+                      description: Whether clients may or must use TLS. If unset, an existing cluster keeps its mode, and a new one gets Preferred, or Required if spec.service exposes it. Without secretRef or certManager, the operator issues the certificate, and a change to or from Disabled restarts the nodes one at a time.
                       enum:
                         - Disabled
                         - Preferred
                         - Required
-                      default: Disabled
+                    extraHosts:
+                      type: array
+                      description: Other host names and IP addresses by which clients reach the cluster. The operator or cert-manager adds them to the certificate. With secretRef, a missing one causes a warning.
+                      maxItems: 64
+                      x-kubernetes-list-type: atomic
+                      items:
+                        type: string
+                        maxLength: 253
+                        pattern: ^(([*][.])?[A-Za-z0-9]([-A-Za-z0-9]{0,61}[A-Za-z0-9])?([.][A-Za-z0-9]([-A-Za-z0-9]{0,61}[A-Za-z0-9])?)*|[0-9A-Fa-f.]*:[0-9A-Fa-f.]*:[0-9A-Fa-f:.]*)$
                     secretRef:
                       type: object
-                      description: Secret with tls.crt and tls.key. An optional ca.crt is copied to connection Secrets. Adding or removing this field restarts the nodes one at a time.
+                      description: Secret with tls.crt and tls.key. An optional ca.crt is copied to connection Secrets. In mode Disabled, adding or removing this field restarts the nodes one at a time.
                       required:
                         - name
                       properties:
@@ -1932,6 +1938,13 @@ spec:
                   type: object
                   description: The cluster's certificates.
                   properties:
+                    mode:
+                      type: string
+                      description: The mode for clients that the operator applies. The cluster keeps it while spec.tls.mode is unset.
+                      enum:
+                        - Disabled
+                        - Preferred
+                        - Required
                     notAfter:
                       type: string
                       format: date-time

@@ -1,7 +1,5 @@
 /** Resolves `spec.tls` to a mode and a source of the certificate, for the operator, its plugin and `pika up`. Pure. */
 
-import type { PikaCluster } from "../pika-cluster.ts";
-
 export const TLS_MODES = ["Disabled", "Preferred", "Required"] as const;
 export type TlsMode = (typeof TLS_MODES)[number];
 
@@ -18,7 +16,9 @@ export interface ClientTls {
 }
 
 interface DeclaredTls {
-  readonly spec: Pick<PikaCluster["spec"], "tls">;
+  readonly spec: {
+    readonly tls: { readonly mode?: TlsMode | undefined; readonly secretRef?: unknown; readonly certManager?: unknown };
+  };
   /** The mode if the spec names none. The operator chooses it for each cluster. Under `pika up` it is absent, which means Disabled. */
   readonly defaultTlsMode?: TlsMode | undefined;
 }
@@ -47,7 +47,8 @@ export function servedModeOf(status: TlsStatus | undefined): TlsMode {
   return starting ?? status?.tls?.clients?.mode ?? "Disabled";
 }
 
-/** Whether the spec says where the nodes' certificate comes from. */
-export function hasCertificateSource({ secretRef, certManager }: PikaCluster["spec"]["tls"]): boolean {
-  return secretRef !== undefined || certManager !== undefined;
+/** Whether a spec gives the cluster an address outside Kubernetes. The spec may lack its defaults, as `status.acceptedSpec` does. */
+export function isExposed(spec: unknown): boolean {
+  const { service } = (spec ?? {}) as { readonly service?: { readonly type?: string; readonly announce?: unknown } };
+  return service?.announce !== undefined || (service?.type ?? "ClusterIP") !== "ClusterIP";
 }

@@ -61,10 +61,6 @@ export const TLS_RULES: readonly ValidationRule[] = [
     message: "at most one of secretRef and certManager may be set: remove one",
   },
   {
-    rule: "!has(self.mode) || self.mode != 'Required' || has(self.secretRef) || has(self.certManager)",
-    message: "mode Required needs a certificate: set secretRef or certManager",
-  },
-  {
     rule: "!has(self.clientCertificates) || (has(self.mode) && self.mode == 'Required')",
     message: `clientCertificates ${CLIENT_CERTIFICATES_NEED_TLS}`,
   },

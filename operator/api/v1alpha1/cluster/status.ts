@@ -7,6 +7,7 @@ import { z } from "zod";
 import { MAX_TABLES } from "../../../../node/meta/schemas.ts";
 import { conditions, dateTime, reported, slotCounts, usageTime } from "../conditions.ts";
 import { listMap } from "../fields.ts";
+import { TLS_MODES } from "./client-tls.ts";
 import { monitoringStatus } from "./monitoring.ts";
 import { volumesStatus } from "./volume-changes.ts";
 
@@ -122,6 +123,12 @@ export const clusterStatus = z
       .describe("The addresses that clients outside Kubernetes are told, for spec.service.announce."),
     tls: z
       .strictObject({
+        mode: z
+          .enum(TLS_MODES)
+          .optional()
+          .describe(
+            "The mode for clients that the operator applies. The cluster keeps it while spec.tls.mode is unset.",
+          ),
         notAfter: z.iso
           .datetime()
           .meta({ format: "date-time" })
@@ -129,10 +136,7 @@ export const clusterStatus = z
           .describe("When the first internal TLS certificate expires."),
         clients: z
           .strictObject({
-            mode: z
-              .enum(["Disabled", "Preferred", "Required"])
-              .optional()
-              .describe("The mode that all nodes have applied."),
+            mode: z.enum(TLS_MODES).optional().describe("The mode that all nodes have applied."),
             notAfter: z.iso
               .datetime()
               .meta({ format: "date-time" })

@@ -179,14 +179,29 @@ function ownService({ live, services }: ClusterObservation): Service | undefined
 export function listCertifiedHosts(observation: ClusterObservation): string[] {
   const { spec } = observation;
   const { announce } = spec.service;
-  if (!announce) return [];
+  const { extraHosts = [] } = spec.tls;
+  if (!announce) return [...new Set(extraHosts)].sort();
   const zones = spec.nodes.zones.map(({ name }) => name);
   const template = findSpecFault(observation) === undefined ? announce.hostTemplate : undefined;
   const places = template ? placesIn(growSpread(currentSpread(observation), zones, wantedNodeCount(observation))) : [];
   const expected = places.map((place) => expandTemplate(template ?? "", valuesOf(observation, place)));
   const service = ownService(observation);
   const announced = [...announcedAddresses(observation).values()].map(({ host }) => host);
+  const ingress = service ? ingressHostsOf(service) : [];
+  return [...new Set([...expected.filter(isHostName), ...announced, ...ingress, ...extraHosts])].sort();
+}
+
+/**
+ * Lists the external addresses of the cluster's main Service: the names and IPs of its load balancer.
+ * A node port is open on every machine, but only the machines of the nodes' pods are known.
+ */
+export function listServiceHosts(observation: ClusterObservation): string[] {
+  const { spec, machineAddresses } = observation;
+  if (spec.service.type === "ClusterIP") return [];
+  const ingress = ownService(observation)?.status?.loadBalancer?.ingress ?? [];
+  const pods = spec.service.type === "NodePort" ? podsOf(observation, "node") : [];
   return [
-    ...new Set([...expected.filter(isHostName), ...announced, ...(service ? ingressHostsOf(service) : [])]),
-  ].sort();
+    ...ingress.flatMap(({ hostname, ip }) => [hostname, ip]),
+    ...pods.flatMap((pod) => [pod.status?.hostIP, ...(machineAddresses?.get(pod.spec?.nodeName ?? "") ?? [])]),
+  ].filter(isUsable);
 }

@@ -52,7 +52,13 @@ import { guardSavedSets, listPlaceholders } from "../../replacement/core/claim-t
 import { planReplacement, type ReplacementPlan } from "../../replacement/core/plan-replacement.ts";
 import { judgeExternalAccess } from "../../status/core/external-status.ts";
 import { joinNames } from "../../tls/core/certificate-facts.ts";
-import { findClientTlsFault, planClientCertificate, tlsConfigOf } from "../../tls/core/client-tls.ts";
+import {
+  awaitFirstCertificate,
+  findClientTlsFault,
+  planClientCertificate,
+  tlsConfigOf,
+} from "../../tls/core/client-tls.ts";
+import { type GeneratedPlan, planGeneratedCertificate } from "../../tls/core/generated-certificate.ts";
 import { type CertificatePlan, planCertificates } from "../../tls/core/plan-certificates.ts";
 import {
   type ClaimChange,
@@ -65,6 +71,7 @@ import {
 import { isHeld, planUnbound, type UnboundPlan } from "../../volumes/core/unbound-claims.ts";
 import { rolesOf, storedStateOf } from "../../volumes/core/volume-roles.ts";
 import { readAdminPasswords } from "./admin-passwords.ts";
+import { planAdoptionRecords } from "./adoption-record.ts";
 import { judgeMembers, judgeStore, stuckMember } from "./etcd-members.ts";
 import { isServiceExternal, listAnnounced, planExternalAccess } from "./external-addresses.ts";
 import { identify, isBootstrapped } from "./identity.ts";
@@ -112,6 +119,8 @@ export interface ClusterPlan {
   /** A crash-looping etcd pod that must be recreated. */
   readonly recreate: PodRestart | undefined;
   readonly claims: readonly ClaimChange[];
+  /** The patches that record the version and the TLS mode on the claims. */
+  readonly records?: readonly ClaimChange[];
   /** The claims of removed nodes, to be deleted. */
   readonly removals: readonly Claim[];
   /** The plan to recreate claims that were never bound and no longer match the spec, together with their StatefulSets. */
@@ -120,6 +129,8 @@ export interface ClusterPlan {
   readonly replacement?: ReplacementPlan;
   /** The pending changes to the internal certificates. Undefined if nothing may be written. */
   readonly certificates: CertificatePlan | undefined;
+  /** The same for the generated certificate for clients. Absent if the cluster has none. */
+  readonly generated?: GeneratedPlan | undefined;
   /** Present if the cluster's version is too old to build pods for. `isSpecValid` says whether the spec counts as accepted. */
   readonly tooOld?: { readonly isSpecValid: boolean };
   /** The cluster is stopped, and only its status gets the spec's new version. The children follow in a later reconcile. */
@@ -158,12 +169,14 @@ export function planCluster(input: PlanInput): ClusterPlan {
   }
   const blueprint = resolve(input, clusterId);
   const certificates = judgeCertificates(observation, blueprint);
+  const generated = planGeneratedCertificate(observation);
+  const certified = { ...nothing, certificates, generated };
   const older = judgeAge(observation);
   if (older) {
     outcomes.push({ task: "desired state", result: older });
     // The observed spec may be outdated, so plan nothing but the certificates.
     // Those are safe to write, because each write fails if its Secret has changed since it was observed.
-    return { ...nothing, certificates };
+    return certified;
   }
   const update = planUpdate(observation, blueprint, input.restartBlocker);
   const replacement = planReplacement(observation, blueprint, update.outdatedCount > 0);
@@ -180,19 +193,44 @@ export function planCluster(input: PlanInput): ClusterPlan {
     const desired = planPasswordOnly(input, clusterId);
     const children = [...forClients, ...upkeep];
     const tooOld = { isSpecValid: isSound };
-    return { ...nothing, outcomes: [{ task: "validate", result }], certificates, children, desired, tooOld };
+    return { ...certified, outcomes: [{ task: "validate", result }], children, desired, tooOld };
   }
-  if (!isSound) {
-    const restored = certificates.isInPlace ? planDeletedSets(input, blueprint, spread) : [];
+  const uncertified = awaitFirstCertificate(observation);
+  if (isSound && uncertified) {
+    outcomes.push({ task: "secrets", result: certificates.result }, { task: "secrets", result: uncertified });
+    if (!needsUpkeep) return certified;
+  }
+  if (!isSound || uncertified) {
+    const restored = certificates.isInPlace && !uncertified ? planDeletedSets(input, blueprint, spread) : [];
     const children = [...forClients, ...planned.filter(isUpkeep), ...restored];
-    return { ...nothing, certificates, children, desired: planPasswordOnly(input, clusterId) };
+    return { ...certified, children, desired: planPasswordOnly(input, clusterId) };
   }
   const running = runningVersionOf(observation.live);
   if (running !== undefined && running !== blueprint.version && isStopped(observation)) {
     // Store the new version before any pod starts. Once pods exist, a status with the old version would refuse the upgrade.
     outcomes.push({ task: "secrets", result: retry("Applying", `recording version ${blueprint.version}`) });
-    return { ...nothing, certificates, recordsRelease: true };
+    return { ...certified, recordsRelease: true };
   }
+  return planSoundSpec(input, certified, { blueprint, spread, update, replacement, planned, forClients });
+}
+
+interface SoundParts extends Pick<Judged, "spread" | "update" | "replacement"> {
+  readonly blueprint: ClusterBlueprint;
+  readonly planned: readonly PlannedChild[];
+  /** The Secret with the certificate that nodes present to clients, if they have one. */
+  readonly forClients: readonly PlannedChild[];
+}
+
+/** Completes the plan of a cluster whose spec can be applied. @param certified the plan so far, which has only the certificates. */
+function planSoundSpec(
+  input: PlanInput,
+  certified: ClusterPlan & { readonly certificates: CertificatePlan },
+  { blueprint, spread, update, replacement, planned, forClients }: SoundParts,
+): ClusterPlan {
+  const { observation } = input;
+  const { clusterId } = blueprint;
+  const { certificates } = certified;
+  const outcomes = [...certified.outcomes];
   const unbound = planUnbound(observation);
   outcomes.push({ task: "secrets", result: certificates.result }, { task: "storage class", result: unbound.result });
   const desired = planDesired(input, clusterId, spread);
@@ -206,10 +244,10 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const claims = planClaims(observation, clusterId, spread);
   const stuck = stuckMember(observation);
   const recreate: PodRestart | undefined = stuck && { pod: stuck, role: "etcd", isBroken: true };
-  const volumes = { claims, removals, unbound, replacement };
+  const volumes = { claims, records: planAdoptionRecords(observation, blueprint), removals, unbound, replacement };
   const closedBudget = update.next?.batch && planClosedBudget(observation, blueprint, spread);
   const restarts = { update, closedBudget, recreate };
-  return { outcomes, clusterId, blueprint, children, desired, spread, certificates, ...restarts, ...volumes };
+  return { ...certified, outcomes, blueprint, children, desired, spread, ...restarts, ...volumes };
 }
 
 function planClosedBudget(
@@ -287,6 +325,7 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
     namespace: live.metadata.namespace ?? "",
     name: live.metadata.name ?? "",
     spec,
+    defaultTlsMode: observation.defaultTlsMode,
     clusterId,
     isBootstrapped: isBootstrapped(observation, clusterId),
     isRebuilding: judgeRebuild(observation)?.status === "True",

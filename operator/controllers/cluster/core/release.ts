@@ -1,6 +1,7 @@
 /**
  * Resolves the release that a cluster runs: its version and images. Pure.
  * - The release is pinned in the status, and changes only with `spec.version`. Upgrading the operator does not change it.
+ * - A cluster that adopts volumes keeps the version that is recorded on them.
  * - Pinning begins when the cluster first has a leading manager. Until then, a wrong default image can be fixed in the operator.
  * - `spec.version` cannot be raised above the operator's version, because the operator does not know what a newer version needs.
  * - A cluster that already runs a newer version keeps it, for example after a rollback of the operator.
@@ -22,6 +23,7 @@ import {
 } from "../../core/old-version.ts";
 import type { OperatorSettings } from "../../core/settings.ts";
 import { type Blocker, fail } from "../../core/task.ts";
+import { type AdoptionFacts, readAdoptionRecord } from "./adoption-record.ts";
 
 export interface Release {
   readonly version: string;
@@ -31,10 +33,11 @@ export interface Release {
 
 type Observed = Pick<ClusterObservation, "live" | "spec">;
 
-export function releaseOf({ live, spec }: Observed, settings: OperatorSettings): Release {
+export function releaseOf(observed: Observed & AdoptionFacts, settings: OperatorSettings): Release {
+  const { live, spec } = observed;
   const { status } = live;
   const led = status?.epoch === undefined ? undefined : status;
-  const version = spec.version || led?.version || settings.programVersion;
+  const version = spec.version || led?.version || readAdoptionRecord(observed).version || settings.programVersion;
   const kept = version === led?.version ? led.images : undefined;
   const images = {
     pika: kept?.pika ?? imageOfVersion(settings, version),

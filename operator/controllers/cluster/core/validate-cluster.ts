@@ -7,7 +7,6 @@
  */
 
 import { hasTransition } from "../../../../node/base/transitions.ts";
-import { hasCertificateSource } from "../../../api/v1alpha1/cluster/client-tls.ts";
 import { findLevelFaults } from "../../../api/v1alpha1/cluster/level-faults.ts";
 import { findConfigFault } from "../../../api/v1alpha1/cluster/node-config.ts";
 import { ENGINE_FIELD } from "../../../api/v1alpha1/cluster/storage-engines.ts";
@@ -19,6 +18,7 @@ import { findNewUnusableLimit } from "../../core/memory-limits.ts";
 import type { OperatorSettings } from "../../core/settings.ts";
 import { type Blocker, COMPLETE, fail, type TaskResult, waitFor } from "../../core/task.ts";
 import { findClientTlsBlocker } from "../../tls/core/client-tls.ts";
+import { findExposureFault } from "../../tls/core/default-mode.ts";
 import { findPemFault } from "../../tls/core/pem-fault.ts";
 import { readAdminPasswords } from "./admin-passwords.ts";
 import { findSpecFault } from "./external-addresses.ts";
@@ -40,8 +40,6 @@ export function findFieldFault(declared: Declared, settings: OperatorSettings): 
   const [held] = findLevelFaults(spec, version);
   const option = findConfigFault(spec.nodes.config, settings.nodeOptions);
   const limit = findNewUnusableLimit(declared);
-  const lacksCertificate = spec.tls.mode !== "Disabled" && !hasCertificateSource(spec.tls);
-  const noCertificate = `spec.tls.mode: ${spec.tls.mode} needs a certificate: set spec.tls.secretRef or spec.tls.certManager`;
   return (
     blame("UnsupportedVersion", findVersionFault(declared, settings), ["version"]) ??
     (held && blame("NotSupported", `spec.${held.field}: ${held.reason}`, [held.field, "version"])) ??
@@ -53,13 +51,12 @@ export function findFieldFault(declared: Declared, settings: OperatorSettings): 
       "nodes.replicas",
       "nodes.maxReplicas",
     ]) ??
-    (limit && blame("InvalidSpec", limit.message, [partOf(limit.path)])) ??
-    blame("InvalidSpec", lacksCertificate ? noCertificate : undefined, ["tls"])
+    (limit && blame("InvalidSpec", limit.message, [partOf(limit.path)]))
   );
 }
 
 /**
- * Returns the first error that depends on the observed state: an upgrade that must wait, or an unusable Secret that the spec names.
+ * Returns the first error that depends on the observed state: an upgrade or exposure that must wait, or an unusable Secret that the spec names.
  * The administrator's Secret is checked last, because no pod needs it.
  */
 export function findObservedFault(observation: ClusterObservation): SpecFault | undefined {
@@ -67,6 +64,7 @@ export function findObservedFault(observation: ClusterObservation): SpecFault | 
   return (
     blame(findRollingFault(observation) ?? findOpenTablesFault(observation), "version") ??
     blame(findClientTlsBlocker(observation), "tls") ??
+    blame(findExposureFault(observation), "service") ??
     blame(findEtcdSecretFault(observation), "etcd") ??
     blame(findAdminSecretFault(observation), "auth")
   );

@@ -19,9 +19,10 @@ export async function releaseVolumes(context: ClusterContext): Promise<StepResul
   outcome.requeue(retryDelayMs(refusal));
 }
 
-/** Expands the claims and sets their attributes and owners, as planned. */
+/** Expands the claims and sets their attributes, owners and records, as planned. */
 export function updateClaims(context: PlannedCluster): Promise<StepResult> {
-  return changeClaims(context.plan.claims, { ...context, refused: context.claims.refused });
+  const { claims, records = [] } = context.plan;
+  return changeClaims([...claims, ...records], { ...context, refused: context.claims.refused });
 }
 
 /** Deletes the claims of retired nodes, if `onScaleIn` is Delete. */

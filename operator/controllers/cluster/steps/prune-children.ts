@@ -1,9 +1,10 @@
 /** The steps that delete children which are no longer needed. */
 
+import { clientTlsOf } from "../../../api/v1alpha1/cluster/client-tls.ts";
 import { statusOf } from "../../../kube/api-error.ts";
 import { controllerUidOf, keyOf } from "../../../kube/core/api-object.ts";
 import { SECRETS } from "../../../kube/secret-reader.ts";
-import { NODE_LABEL } from "../../../resources/child-names.ts";
+import { NODE_LABEL, secretNames } from "../../../resources/child-names.ts";
 import { DISRUPTION_BUDGETS, NETWORK_POLICIES, SERVICES } from "../../../resources/kinds.ts";
 import { BY_CLUSTER, storeOf } from "../../caches.ts";
 import { ownerOf, refusalOf } from "../../child-applier.ts";
@@ -34,10 +35,19 @@ export async function pruneChildren({ runtime, caches, live, plan, signal }: Pla
   return blocker;
 }
 
-/** Deletes the operator's copy of the certificate that nodes present to clients, once no spec, pod template or pod uses it. */
+/**
+ * Deletes the operator's copy of the certificate that nodes present to clients, once no spec, pod template or pod uses it.
+ * Also deletes a generated certificate that is no longer used. Its CA stays, so that applications trust a later one.
+ */
 export async function pruneClientCertificate(context: PlannedCluster): Promise<StepResult> {
-  const { runtime, caches, live, signal } = context;
-  const copy = context.areChildrenApplied && findUnusedCopy(context.observation);
+  const { runtime, caches, live, observation, signal } = context;
+  if (!context.areChildrenApplied) return;
   const store = storeOf(caches, SECRETS);
-  if (copy) await runtime.children.remove(copy, { owner: ownerOf(live), resource: SECRETS, store, signal });
+  const { namespace, name = "", uid } = live.metadata;
+  const isGenerated = clientTlsOf(observation).source === "generated";
+  const generated = isGenerated ? undefined : store.get(namespace, secretNames.certificate(name, "generated"));
+  for (const secret of [generated, findUnusedCopy(observation)]) {
+    if (!secret || controllerUidOf(secret) !== uid) continue;
+    await runtime.children.remove(secret, { owner: ownerOf(live), resource: SECRETS, store, signal });
+  }
 }

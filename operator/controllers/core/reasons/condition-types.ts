@@ -90,8 +90,9 @@ const ROWS = {
     meaning: "Whether the internal certificates and the certificate for clients are usable.",
     reasons: {
       CertificatesValid: "True. The message says when the first internal certificate expires.",
-      Creating: "False. Internal certificates are being issued.",
-      CertificatesInvalid: "False. The CA is malformed, expired or belongs to another cluster.",
+      Creating: "False. The operator is issuing certificates.",
+      CertificatesInvalid:
+        "False. The internal CA or the CA for clients is malformed, expired or belongs to another cluster.",
       FieldConflict: "False. A Secret with the name of a certificate's Secret has another owner.",
       SecretNotFound:
         "False. The Secret of the certificate or of the client CAs is missing. Nodes keep the last good values.",
@@ -334,7 +335,8 @@ const ROWS = {
     reasons: {
       CertificateExpiring: "It expires within 14 days and within the last quarter of its lifetime.",
       CertificateExpired: "It has expired.",
-      CertificateNameMismatch: "It is valid for no name of the Service, or not for an announced external host.",
+      CertificateNameMismatch:
+        "It is valid for no name of the Service, or not for an announced host or one of `tls.extraHosts`.",
     },
   },
   FieldsRefused: {

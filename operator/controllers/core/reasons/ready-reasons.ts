@@ -13,14 +13,15 @@ export const READY_REASONS = {
   Applying: "The managers or a node have not applied the current spec, options or passwords yet.",
   BackupFailed: "A PikaBackup could not be taken, or is no longer in the archive. Create another one.",
   BackupNotConfigured: "The cluster of a PikaBackup has no `spec.backup`.",
-  CertificatesInvalid: "The CA in the Secret `<cluster>-ca` is malformed, expired or belongs to another cluster.",
+  CertificatesInvalid:
+    "The CA in the Secret `<cluster>-ca` or `<cluster>-tls-ca` is malformed, expired or belongs to another cluster.",
   CertificateNotReady: "cert-manager has not issued the Certificate of `tls.certManager`.",
   CertManagerMissing: "The spec has `tls.certManager`, and cert-manager's CRD is not installed.",
   ClusterNotFound: "The PikaCluster of a table or backup does not exist or is being deleted.",
   Conflict: "An older PikaTable has the same table name in this cluster. This wait becomes `Stalled` within a minute.",
   ConvertingEngine:
     "A node is down while it converts its data to another storage engine. This wait never becomes `Stalled`.",
-  Creating: "The cluster's first objects or its internal certificates are being created.",
+  Creating: "The cluster's first objects or its certificates are being created.",
   DrainBlocked: "A scale-in cannot move the replicas off a node.",
   EtcdMemberLost: "An etcd member's volume is empty. The managers are replacing the member.",
   EtcdNoSpace: "etcd has used up its quota.",
@@ -73,6 +74,8 @@ export const READY_REASONS = {
   TablesNotReady: "All slots are served and in sync, but a table is not ready.",
   Terminating:
     "The object, a child that must be created again, or an older PikaTable of the same table is still being deleted.",
+  TlsModeMissing:
+    "`spec.service` would expose an existing cluster that accepts plain connections. It is applied once `spec.tls.mode` is set.",
   TooManyBackups: "The cluster already has 1,024 older PikaBackups.",
   UnsupportedVersion:
     "`spec.version` is newer than the operator, is too old, or cannot be reached by a rolling update yet.",

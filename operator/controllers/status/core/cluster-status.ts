@@ -2,6 +2,7 @@
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
 import { listSome } from "../../../../node/base/text/list-some.ts";
+import { clientTlsOf } from "../../../api/v1alpha1/cluster/client-tls.ts";
 import { MAX_ZONES } from "../../../api/v1alpha1/cluster/status.ts";
 import { type Condition, isWritten } from "../../../kube/core/status-change.ts";
 import { selectorOf } from "../../../resources/child-names.ts";
@@ -122,12 +123,16 @@ function describeCluster(input: StatusInput, report: Report, nodeCount: number):
     ...backupPartOf(observation),
     ...monitoringPartOf(input.monitoring),
     ...dropAbsent({
-      acceptedSpec:
-        plan.blueprint || plan.recordsRelease || plan.tooOld?.isSpecValid ? recordSpec(live) : previous.acceptedSpec,
+      acceptedSpec: isAccepted(plan) ? recordSpec(live) : previous.acceptedSpec,
     }),
     ...reportedPartOf(previous, report),
     conditions: progressConditions(progressOf(input), report.conditions),
   };
+}
+
+/** Whether the plan applies the spec, apart from its refused edits. */
+function isAccepted({ blueprint, recordsRelease, tooOld }: ClusterPlan): boolean {
+  return Boolean(blueprint || recordsRelease || tooOld?.isSpecValid);
 }
 
 /**
@@ -200,12 +205,15 @@ function usageOf({
 function tlsPart({ observation, plan }: StatusInput): Pick<ClusterStatus, "tls"> {
   const before = observation.live.status?.tls;
   const { notAfterMs } = plan.certificates ?? {};
+  // A mode that was never applied must not become the one that a running cluster keeps.
+  const isPending = !isAccepted(plan) && observation.live.status?.epoch !== undefined;
   const tls = dropAbsent({
+    mode: isPending ? observation.defaultTlsMode : clientTlsOf(observation).mode,
     notAfter: notAfterMs === undefined ? before?.notAfter : new Date(notAfterMs).toISOString().replace(/\.\d+/, ""),
     clients: plan.blueprint ? clientsStatusOf(observation) : before?.clients,
     certificateName: observation.issuance?.name,
   });
-  return Object.keys(tls).length === 0 ? {} : { tls };
+  return { tls };
 }
 
 function countNodes(

@@ -1,8 +1,9 @@
 /**
- * The parsed and validated contents of the Secrets with the internal certificates. These types hold no raw PEM.
+ * The parsed and validated contents of the Secrets with the certificates that the operator issues. These types hold no raw PEM.
  * A certificate is identified by its fingerprint (the SHA-256 of its DER, in hex).
  */
 
+import { isIPv6 } from "node:net";
 import type { CertificateRole } from "../../../resources/child-names.ts";
 
 export interface CertificateFacts {
@@ -12,7 +13,7 @@ export interface CertificateFacts {
   readonly notAfterMs: number;
 }
 
-/** The state of the CA's Secret, `<cluster>-ca`. */
+/** The state of the CA's Secret, `<cluster>-ca` or `<cluster>-tls-ca`. */
 export type CaFacts =
   /** The Secret is missing, or belongs to the cluster and is empty. `version` is the resourceVersion of an empty Secret. */
   | { readonly kind: "Absent"; readonly version: string | undefined }
@@ -59,6 +60,11 @@ export interface KnownCertificate {
 export interface CertificateObservation {
   readonly ca: CaFacts;
   readonly roles: readonly RoleFacts[];
+}
+
+/** Returns one spelling for all forms of a host name or an IP address. OpenSSL prints `::a` as `0:0:0:0:0:0:0:A`. */
+export function toCanonicalName(name: string): string {
+  return (isIPv6(name) && URL.parse(`redis://[${name}]`)?.hostname.slice(1, -1)) || name.toLowerCase();
 }
 
 /** Joins a certificate's host names into one sorted string, for comparison. */

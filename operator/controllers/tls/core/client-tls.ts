@@ -6,23 +6,24 @@
 import { formatMoment } from "../../../../node/base/text/format-time.ts";
 import { listSome } from "../../../../node/base/text/list-some.ts";
 import { findValidityFault } from "../../../../node/base/tls/validity.ts";
-import { CLIENT_CA_FILE, hasCertificateSource } from "../../../api/v1alpha1/cluster/client-tls.ts";
+import { CLIENT_CA_FILE, clientTlsOf } from "../../../api/v1alpha1/cluster/client-tls.ts";
 import { decodeValues } from "../../../api/v1alpha1/passwords.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
 import type { Secret } from "../../../kube/secret-reader.ts";
 import { clientCertificateSecret, issuedCertificateName, sourceSecretName } from "../../../resources/certificates.ts";
-import { CLIENT_CERTIFICATES, CLIENT_TLS } from "../../../resources/child-names.ts";
+import { CLIENT_CERTIFICATES, CLIENT_TLS, secretNames } from "../../../resources/child-names.ts";
 import type { PlannedChild } from "../../../resources/cluster-blueprint.ts";
 import type { ClusterObservation, ClusterStatus } from "../../core/cluster-observation.ts";
 import { makeCondition, type Why } from "../../core/conditions.ts";
 import { type Blocker, waitFor } from "../../core/task.ts";
 import { podsOf, setsOf } from "../../pods/core/node-sets.ts";
 import type { GoodCertificate } from "./client-certificate-facts.ts";
+import { planGeneratedCertificate } from "./generated-certificate.ts";
 
 interface Choice {
   /** The certificate that the nodes should use. Undefined if there is no usable one. */
   readonly certificate?: GoodCertificate;
-  /** The problem with the certificate that the spec names, if any. */
+  /** The problem with the certificate's source, if any. */
   readonly fault?: Blocker | undefined;
 }
 
@@ -46,25 +47,42 @@ export function findClientTlsFault(observation: ClusterObservation): Blocker | u
 /**
  * Returns a blocker if the nodes have no usable certificate or client CAs to start with.
  * A bad renewal is no blocker, because the nodes keep the last good copy.
+ * Nor is a certificate that the operator is about to generate, which `awaitFirstCertificate` reports.
  */
 export function findClientTlsBlocker(observation: ClusterObservation): Blocker | undefined {
   const { certificate, fault } = chooseClientCertificate(observation);
-  if (certificate === undefined) return fault;
+  if (certificate === undefined && fault?.reason !== "Creating") return fault;
   const caBundle = chooseCas(observation);
   return caBundle.pem === undefined ? caBundle.fault : undefined;
 }
 
-function chooseClientCertificate({ live, spec, clientTls, issuance, nowMs }: ClusterObservation): Choice {
-  const name = sourceSecretName(live.metadata.name ?? "", spec.tls);
-  if (name === undefined) return {};
-  const unissued = spec.tls.certManager && issuance?.fault;
+/** Returns a blocker while the operator generates the first certificate. No node can start without it. */
+export function awaitFirstCertificate(observation: ClusterObservation): Blocker | undefined {
+  const { certificate, fault } = chooseClientCertificate(observation);
+  return certificate === undefined && fault?.reason === "Creating" ? fault : undefined;
+}
+
+/** Returns the reason why cert-manager or the operator has not issued a current certificate. */
+function findUnissued(observation: ClusterObservation): Blocker | undefined {
+  if (observation.spec.tls.certManager) return observation.issuance?.fault;
+  const result = planGeneratedCertificate(observation)?.result;
+  return result?.kind === "Complete" ? undefined : result;
+}
+
+function chooseClientCertificate(observation: ClusterObservation): Choice {
+  const { live, spec, clientTls, nowMs } = observation;
+  const { source } = clientTlsOf(observation);
+  if (source === undefined) return {};
+  const cluster = live.metadata.name ?? "";
+  const name = sourceSecretName(cluster, spec.tls) ?? secretNames.certificate(cluster, "generated");
+  const unissued = findUnissued(observation);
   const { given, kept } = clientTls ?? {};
   const untimely = given?.kind === "Good" ? findValidityFault(given.validity, nowMs) : undefined;
   if (given?.kind === "Good" && untimely === undefined) return { certificate: given, fault: unissued };
   const reason = given === undefined ? "SecretNotFound" : "SecretInvalid";
   const wrong = given?.kind === "Bad" ? given.fault : `tls.crt ${untimely}`;
-  const field = spec.tls.certManager ? "certManager" : "secretRef";
-  const message = `spec.tls.${field}: ${given ? `in Secret ${name} ${wrong}` : `there is no Secret ${name}`}`;
+  const field = source === "generated" ? "spec.tls" : `spec.tls.${source}`;
+  const message = `${field}: ${given ? `in Secret ${name} ${wrong}` : `there is no Secret ${name}`}`;
   const fault = unissued ?? waitFor(reason, message);
   if (kept?.certificate.kind !== "Good") return { fault };
   const { validity } = kept.certificate;
@@ -108,11 +126,11 @@ export function planClientCertificate(observation: ClusterObservation): PlannedC
 
 /**
  * Returns the Secret with the operator's copy of the client TLS certificate, if that Secret is no longer needed.
- * That is so once the spec names no certificate, and no pod or pod template mounts the Secret.
+ * That is so once the nodes should have no certificate, and no pod or pod template mounts the Secret.
  */
 export function findUnusedCopy(observation: ClusterObservation): Secret | undefined {
   const isMounted = nodeShapesOf(observation).some(hasCertificate);
-  return hasCertificateSource(observation.spec.tls) || isMounted ? undefined : observation.clientTls?.kept?.secret;
+  return clientTlsOf(observation).source || isMounted ? undefined : observation.clientTls?.kept?.secret;
 }
 
 type PodShape = { readonly metadata?: { readonly annotations?: object | undefined } } | undefined;
@@ -132,15 +150,15 @@ function requiresCertificate(pod: PodShape): boolean {
 
 /**
  * Returns the nodes' option `tlsMode`, which they apply without a restart.
- * If the spec says `Required`, the option stays `preferred` until every pod mounts the certificate.
+ * In the mode `Required`, the option stays `preferred` until every pod mounts the certificate.
  * Otherwise some nodes would accept only TLS and others only plain connections, and no client could reach them all.
  */
 export function tlsConfigOf(observation: ClusterObservation): { readonly tlsMode?: string } {
-  const { spec, live } = observation;
-  if (!hasCertificateSource(spec.tls)) return {};
+  const { mode, source } = clientTlsOf(observation);
+  if (!source) return {};
   const mayRequire =
-    live.status?.tls?.clients?.mode === "Required" || podsOf(observation, "node").every(hasCertificate);
-  return { tlsMode: spec.tls.mode === "Required" && !mayRequire ? "preferred" : spec.tls.mode.toLowerCase() };
+    observation.live.status?.tls?.clients?.mode === "Required" || podsOf(observation, "node").every(hasCertificate);
+  return { tlsMode: mode === "Required" && !mayRequire ? "preferred" : mode.toLowerCase() };
 }
 
 /**
@@ -148,19 +166,20 @@ export function tlsConfigOf(observation: ClusterObservation): { readonly tlsMode
  * Disabling TLS shows immediately.
  */
 export function clientsStatusOf(observation: ClusterObservation): ClientsStatus {
-  const { spec, live, manager, clientTls } = observation;
+  const { live, manager, clientTls } = observation;
+  const wanted = clientTlsOf(observation).mode;
   const before = live.status?.tls?.clients;
   const { certificate } = chooseClientCertificate(observation);
   if (certificate === undefined) return clientTls?.kept && { mode: "Disabled" };
   const isSent =
     manager.kind === "Leads" &&
-    manager.cluster.spec?.nodeConfig?.tlsMode === spec.tls.mode.toLowerCase() &&
+    manager.cluster.spec?.nodeConfig?.tlsMode === wanted.toLowerCase() &&
     (manager.status.behind?.config.length ?? 0) === 0;
-  // Report the spec's TLS mode once all pods mount the certificate,
+  // Report the desired mode once all pods mount the certificate,
   // and the managers confirm that the nodes have applied the mode.
   // A new cluster needs no such confirmation, because its nodes serve TLS from the start.
   const isServed = podsOf(observation, "node").every(hasCertificate) && (isSent || before === undefined);
-  const mode = isServed || spec.tls.mode === "Disabled" ? spec.tls.mode : (before?.mode ?? "Disabled");
+  const mode = isServed || wanted === "Disabled" ? wanted : (before?.mode ?? "Disabled");
   const { host, validity } = certificate;
   const shapes = nodeShapesOf(observation);
   return {
@@ -177,8 +196,9 @@ export function clientsStatusOf(observation: ClusterObservation): ClientsStatus 
  */
 export function judgeClientCertificate(observation: ClusterObservation): Condition[] {
   const { spec, live, nowMs } = observation;
+  const { mode, source } = clientTlsOf(observation);
   const { certificate } = chooseClientCertificate(observation);
-  if (certificate === undefined || spec.tls.mode === "Disabled") return [];
+  if (certificate === undefined || mode === "Disabled") return [];
   const risk = (reason: Why["reason"], message: string) => [
     makeCondition("CertificateAtRisk", true, { reason, message }),
   ];
@@ -186,13 +206,11 @@ export function judgeClientCertificate(observation: ClusterObservation): Conditi
   if (untilMs - nowMs < Math.min(WARNING_MS, WARNING_SHARE * (untilMs - fromMs))) {
     const [reason, verb] =
       untilMs <= nowMs ? (["CertificateExpired", "ended"] as const) : (["CertificateExpiring", "ends"] as const);
-    const remedy = spec.tls.secretRef
-      ? `put a new one into Secret ${spec.tls.secretRef.name}`
-      : `kubectl describe certificate ${issuedCertificateName(live.metadata.name ?? "")} says why cert-manager has not renewed it`;
-    return risk(reason, `the certificate for clients ${verb} at ${formatMoment(untilMs)}: ${remedy}`);
+    return risk(reason, `the certificate for clients ${verb} at ${formatMoment(untilMs)}: ${renewalOf(observation)}`);
   }
   const { uncertifiedHosts = [] } = observation;
-  if (uncertifiedHosts.length > 0) {
+  // The operator adds a missing host to its own certificate at once, or else reports why it cannot.
+  if (uncertifiedHosts.length > 0 && source !== "generated") {
     const remedy = spec.tls.secretRef
       ? `add them to Secret ${spec.tls.secretRef.name}`
       : "cert-manager is asked to add them";
@@ -203,4 +221,16 @@ export function judgeClientCertificate(observation: ClusterObservation): Conditi
   const service = `${live.metadata.name}.${live.metadata.namespace}.svc`;
   const message = `the certificate for clients is not valid for any name of the Service, such as ${service}: clients that use such a name refuse it`;
   return risk("CertificateNameMismatch", message);
+}
+
+/** Says how a certificate that is about to expire gets renewed. */
+function renewalOf({ live, spec, clientTls }: ClusterObservation): string {
+  const name = live.metadata.name ?? "";
+  if (spec.tls.secretRef) return `put a new one into Secret ${spec.tls.secretRef.name}`;
+  if (spec.tls.certManager)
+    return `kubectl describe certificate ${issuedCertificateName(name)} says why cert-manager has not renewed it`;
+  const ca = clientTls?.generated?.facts.ca;
+  return ca?.kind === "Known" && !ca.current.hasKey
+    ? `Secret ${secretNames.clientsCa(name)} was lost, so a new CA will sign the next one: let all applications reload ca.crt now`
+    : "the conditions CertificatesValid and Ready say why the operator has not renewed it";
 }

@@ -1,7 +1,7 @@
 /**
- * Plans the issuance and rotation of a cluster's internal certificates (docs/operator.md, "Internal certificates"). Pure.
+ * Plans the issuance and rotation of a CA and its certificates (docs/operator.md, "Internal certificates"). Pure.
  * Invariants:
- * - A CA issues certificates only once all processes trust it: they were started with it, or have had it in `ca.crt` for a day.
+ * - A CA issues certificates only once all processes trust it: they were started with it, or have had it in `ca.crt` for `spreadMs`.
  *   That wait is shortened only if the old CA has expired or has lost its key.
  * - A CA is removed only after all its certificates have expired.
  * - A CA rotation takes one step at a time. Each write is conditional on the Secret's observed resourceVersion.
@@ -76,11 +76,16 @@ export interface CertificateInput extends CertificateObservation {
   readonly namesOf: (role: CertificateRole) => string;
   /** Whether every etcd pod was started with the CA bundle that is now in its Secret. etcd does not reload CAs. */
   readonly isBundleLoaded: boolean;
+  /** How long every bundle must have had the next CA before it signs. Defaults to a day. */
+  readonly spreadMs?: number;
+  /** Names the certificates in messages. Defaults to the internal ones. */
+  readonly subject?: string;
   readonly nowMs: number;
 }
 
 export function planCertificates(input: CertificateInput): CertificatePlan {
-  const { ca, roles, nowMs } = input;
+  const { ca, roles, nowMs, subject = "the internal certificates" } = input;
+  const creating = retry("Creating", `creating ${subject}`, 0);
   const ends = roles.flatMap((facts) => (facts.kind === "Known" ? (facts.certificate?.notAfterMs ?? []) : []));
   const isInPlace = roles.every(
     (facts) => facts.kind === "Known" && facts.bundle !== undefined && facts.certificate !== undefined,
@@ -90,7 +95,7 @@ export function planCertificates(input: CertificateInput): CertificatePlan {
   const foreign = [ca, ...roles].find((facts) => facts.kind === "Foreign");
   if (foreign) return { ...idle, result: retry("FieldConflict", foreign.message, 10_000) };
   if (ca.kind === "Absent") {
-    const result = isInPlace ? COMPLETE : retry("Creating", "creating the internal certificates", 0);
+    const result = isInPlace ? COMPLETE : creating;
     return { ...idle, result, ca: planBirth(roles, ca.version, nowMs) };
   }
   const fault = ca.kind === "Known" ? findFault(ca, input) : ca.message;
@@ -101,7 +106,7 @@ export function planCertificates(input: CertificateInput): CertificatePlan {
   // If this reconcile changes the CAs, plan the roles' certificates in the next reconcile, against the changed CAs.
   const steps = step ? [] : roles.flatMap((facts) => planRole(facts, ca, input) ?? []);
   const isDone = isInPlace && !steps.some(({ role }) => isDead(roles, role, nowMs));
-  const result = isDone ? COMPLETE : retry("Creating", "creating the internal certificates", 0);
+  const result = isDone ? COMPLETE : creating;
   return { ...common, result, ca: step, steps };
 }
 
@@ -172,14 +177,15 @@ function isLate({ roles, nowMs }: CertificateInput): boolean {
 }
 
 /** Whether every process that verifies certificates trusts this CA by now. */
-function isSpread({ fingerprint }: CertificateFacts, { roles, isBundleLoaded, nowMs }: CertificateInput): boolean {
+function isSpread({ fingerprint }: CertificateFacts, input: CertificateInput): boolean {
+  const { roles, isBundleLoaded, nowMs, spreadMs = SPREAD_MS } = input;
   return (
     isBundleLoaded &&
     roles.every(
       (facts) =>
         facts.kind === "Known" &&
         facts.bundle?.some((one) => one.fingerprint === fingerprint) &&
-        facts.bundleSinceMs + SPREAD_MS <= nowMs,
+        facts.bundleSinceMs + spreadMs <= nowMs,
     )
   );
 }

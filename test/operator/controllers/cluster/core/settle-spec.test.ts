@@ -50,7 +50,7 @@ test.each<[string, string, object]>([
   ["spec.nodes.config.fsync", "InvalidSpec", { nodes: { replicas: 5, config: { fsync: "x".repeat(300) } } }],
   ["spec.version", "UnsupportedVersion", { version: "9.0.0", image: "pika:9.0.0" }],
   ["spec.featureLevel", "NotSupported", { featureLevel: "02", version: "0.8.0" }],
-  ["spec.tls.mode", "InvalidSpec", { tls: { mode: "Preferred" }, service: { type: "LoadBalancer" } }],
+  ["spec.tls.extraHosts", "InvalidSpec", { tls: { extraHosts: ["a:1"] }, service: { type: "LoadBalancer" } }],
   ["spec.service.announce.type", "InvalidSpec", { service: { announce: {} } }],
 ])(
   "a refused field keeps its last accepted value, while a scale-out in the same edit still applies: %s",
@@ -90,7 +90,7 @@ test("a field that names a missing Secret is refused, and the rest of the edit a
   const next = fault && settleWithout(settled, fault, settings);
   if (!next) throw new Error("there is no fallback");
   const { plan, condition } = reconcile(next);
-  expect([plan.desired?.spec.nodes, plan.blueprint?.spec.tls.mode]).toEqual([5, "Disabled"]);
+  expect([plan.desired?.spec.nodes, plan.blueprint?.spec.tls.mode]).toEqual([5, undefined]);
   expect(["Reconciling", "CertificatesValid"].map((type) => condition(type)?.reason)).toEqual([
     "SecretNotFound",
     "SecretNotFound",

@@ -95,10 +95,6 @@ test.each<[string, () => Promise<Secret | undefined>]>([
   },
 );
 
-test("a TLS mode without a certificate is refused", () => {
-  expect(reconcile(seen({ mode: "Preferred" }, {})).blocker).toMatchObject({ kind: "Fail", reason: "InvalidSpec" });
-});
-
 test.each<[TestLeaf, string | undefined]>([
   [{ fromDays: -80, untilDays: 10 }, "CertificateExpiring"],
   [{ fromDays: -2, untilDays: 1 }, undefined],
