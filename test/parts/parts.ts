@@ -74,6 +74,10 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
   prometheus: tests(["prometheus/"], "the dashboard and the alerts in a real Prometheus, under load and faults"),
   flux: tests(["flux/"], "Flux's engine applies, prunes and waits on a control plane"),
   "kube-install": onKubernetes("install", "installation and everyday use"),
+  "kube-first-connection": onKubernetes(
+    "first-connection",
+    "a team in another namespace connects with only its Secret",
+  ),
   "kube-chart": onKubernetes("cluster-chart", "the chart for a cluster, its notes and its helm test"),
   "kube-data": onKubernetes("data", "data outlive updates, deletion and lost volumes"),
   "kube-faults": onKubernetes(

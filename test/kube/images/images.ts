@@ -10,13 +10,16 @@ import {
   copyFileSync,
   cpSync,
   existsSync,
+  globSync,
   mkdirSync,
   readFileSync,
   realpathSync,
   rmSync,
+  symlinkSync,
   writeFileSync,
 } from "node:fs";
 import { dirname, join, relative } from "node:path";
+import { folderOf, installClient } from "../../programs/clients.ts";
 import { programPath } from "../tool-cache.ts";
 import { IMAGES, PROGRAM_LAYOUT, USER } from "./layout.ts";
 
@@ -77,7 +80,34 @@ const images: Readonly<Record<keyof typeof IMAGES, Image>> = {
       putAccounts(root);
     },
   },
+  python: {
+    name: IMAGES.python,
+    entrypoint: [],
+    environment: ["PATH=/usr/local/bin", "PYTHONPATH=/app"],
+    user: USER,
+    fill: putPython,
+  },
 };
+
+/** Copies the host's Python as `python`, with its standard library and redis-py. */
+function putPython(root: string): void {
+  installClient("redis-py", () => undefined);
+  const script =
+    "import os, redis, sys; print(sys.executable, os.path.dirname(os.__file__), redis.__path__[0], sep='\\n')";
+  const printed = execFileSync(join(folderOf("python"), "venv/bin/python"), ["-c", script], { encoding: "utf8" });
+  const [linked = "", library = "", client = ""] = printed.split("\n");
+  // Python finds its library from the real path of its program.
+  const program = realpathSync(linked);
+  putProgram(root, program, program);
+  mkdirSync(join(root, "usr/local/bin"), { recursive: true });
+  symlinkSync(program, join(root, "usr/local/bin/python"));
+  const filter = (path: string) => !/\/(test|site-packages|__pycache__|config-[^/]*|sitecustomize\.py)$/.test(path);
+  cpSync(library, join(root, library), { recursive: true, dereference: true, filter });
+  for (const module of globSync(join(library, "lib-dynload/{_ssl,_hashlib,_uuid,zlib}.*.so")))
+    putProgram(root, module, module);
+  cpSync(client, join(root, "app/redis"), { recursive: true });
+  putAccounts(root);
+}
 
 /** Copies an image's files into the folder `root`, which must already contain `etc`. */
 export function fillRoot(key: keyof typeof IMAGES, root: string): void {

@@ -42,4 +42,5 @@ export const IMAGES = {
   pause: "localhost/pause:1",
   program: "localhost/pika:test",
   etcd: "localhost/etcd:test",
+  python: "localhost/python:test",
 } as const;

@@ -67,6 +67,11 @@ export class ClientPod {
     await this.#kubectl(["apply", "-f", "-"], JSON.stringify(this.#manifest()));
     const { name } = this.#options;
     await this.#kubectl(["wait", "--for=condition=Ready", "--timeout=150s", `pod/${name}`]);
+    await this.copyTools();
+  }
+
+  /** Copies the tools into the pod's folder /work. */
+  async copyTools(): Promise<void> {
     await this.#exec([PROGRAM_LAYOUT.node, "-e", UNPACK], JSON.stringify({ ...clientFiles(), ...redisCliFiles() }));
   }
 

@@ -38,8 +38,8 @@ export class Stage {
   }
 
   /** Starts a test cluster even if KUBECONFIG is set. Use it for tests that inject node faults. */
-  static async openOwn(releasedImage?: ReleasedImage): Promise<OwnStage> {
-    const cluster = new Cluster({ images: ["program", "etcd"], releasedImage });
+  static async openOwn(releasedImage?: ReleasedImage, more: readonly "python"[] = []): Promise<OwnStage> {
+    const cluster = new Cluster({ images: ["program", "etcd", ...more], releasedImage });
     try {
       await cluster.start();
     } catch (error) {
