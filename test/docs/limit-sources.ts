@@ -124,7 +124,7 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
     "slow-log: MAX_BYTES",
   ],
   "LATENCY samples": ["latency-events: MAX_SAMPLES"],
-  "error names": ["MAX_ERROR_NAMES"],
+  "error names": ["error-counts: MAX_NAMES_OF_TABLE", "error-counts: MAX_NAMES"],
 
   // Pub/sub
   "A subscription counts as": ["SUBSCRIPTION_BYTES"],
