@@ -137,6 +137,7 @@ describe.runIf(hasAny)("installation on a full Kubernetes cluster", () => {
       SLOTS: "16/16",
       REPLICAS: "2",
       MODE: "Synchronous",
+      LEADERS: "Spread",
       AGE: age,
       KEYS: count,
       SIZE: size,

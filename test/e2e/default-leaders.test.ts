@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { clusterText, tableText } from "../support/backup/backup-manifests.ts";
 import { PATIENT_DETECTION_SECONDS } from "../support/processes/detection.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
+import { eventually } from "../support/wait-for.ts";
 
 const KEYS = Array.from({ length: 8 }, (_, index) => `key-${index}`);
 let cluster: LocalClusterProcess;
@@ -87,3 +88,16 @@ test("a manifest without the field changes no table, and a restore follows its s
   const { events } = await cluster.askManagers((client) => client.events());
   expect(events.filter(({ text }) => text.startsWith("deleted"))).toEqual([]);
 }, 180_000);
+
+test("the managers do not replace the target of a restore while it has keys", async () => {
+  const stuck = tableText("stuck", "access: Open, restore: {table: absent}");
+  expect(await cluster.apply(write(tableText("default"), stuck))).toMatchObject({ code: 0 });
+  const redis = cluster.client(0, { username: "stuck", password: "any", enableReadyCheck: false });
+  await redis.call("PKRESTORE", "BEGIN");
+  await redis.set("key", "value");
+  const counts = { doneSlots: 0, totalSlots: 0, doneBytes: 0, totalBytes: 0, keyCount: 0, bytesPerSecond: 0 };
+  const report = () =>
+    redis.call("PKRESTORE", "REPORT", JSON.stringify({ ...counts, leaders: "Together" })).catch(String);
+  const reply = await eventually(report, (text) => !String(text).includes("TRYAGAIN"));
+  expect([reply, await redis.get("key")]).toEqual([expect.stringContaining("has keys"), "value"]);
+}, 120_000);

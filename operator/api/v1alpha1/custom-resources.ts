@@ -195,8 +195,8 @@ const PIKA_TABLE: Resource = {
       description: "Seconds by which a standby is behind its source.",
       priority: 1,
     },
-    MESSAGE,
     { name: "Leaders", type: "string", jsonPath: ".status.leaders", description: "Together or Spread." },
+    MESSAGE,
   ],
 };
 

@@ -92,15 +92,15 @@ spec:
           jsonPath: .status.standby.lagSeconds
           description: Seconds by which a standby is behind its source.
           priority: 1
+        - name: Leaders
+          type: string
+          jsonPath: .status.leaders
+          description: Together or Spread.
         - name: Message
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].message
           description: Message of the Ready condition.
           priority: 1
-        - name: Leaders
-          type: string
-          jsonPath: .status.leaders
-          description: Together or Spread.
       selectableFields:
         - jsonPath: .spec.clusterRef.name
       schema:
