@@ -6,10 +6,12 @@
 
 import { type Document, LineCounter, parseAllDocuments } from "yaml";
 import { z } from "zod";
+import { isFields } from "../../../node/base/plain-data.ts";
 import { type PikaBackup, pikaBackup } from "./pika-backup.ts";
 import { type PikaCluster, pikaCluster } from "./pika-cluster.ts";
 import { nameOfTable, type PikaTable, pikaTable } from "./pika-table.ts";
 import { type Secret, secret } from "./secret.ts";
+import { CONNECTION_FROM } from "./table/delivery.ts";
 
 export interface ManifestFile {
   /** The file name as the user gave it, for error messages. */
@@ -86,7 +88,12 @@ export function readManifest(files: readonly ManifestFile[]): Manifest {
     }
   }
   problems.push(...findConflicts(clusters, tables));
-  return { clusters, tables, backups, secrets, problems };
+  return { clusters, tables, backups, secrets: secrets.filter((each) => !isOfTeam(each.object)), problems };
+}
+
+/** Whether the Secret waits for a delivery. It belongs to another namespace, and must not hide a password's Secret of its name. */
+function isOfTeam({ metadata: { annotations } }: Secret): boolean {
+  return isFields(annotations) && CONNECTION_FROM in annotations;
 }
 
 interface Place {

@@ -161,7 +161,12 @@ export function planLocalCluster(manifest: Manifest, options: LocalPlanOptions):
   problems.push(...findSharedBindings(manifest), ...(problem ? [problem] : []), ...ofClients, ...ofBackup);
   if (problems.length > 0 || typeof admin === "string") return { ok: false, problems };
   const plan = assemble(cluster.object, tables, { ...options, admin });
-  const ignored = listIgnoredFields(cluster.object, manifest).map(describeIgnored);
+  const delivers = manifest.tables.some(({ object: { spec } }) =>
+    [spec, ...(spec.users ?? [])].some(({ deliverTo }) => deliverTo?.length),
+  );
+  const ignored = [...listIgnoredFields(cluster.object, manifest), ...(delivers ? ["deliverTo"] : [])].map(
+    describeIgnored,
+  );
   const notices = [
     ...plan.notices,
     ...ignored,

@@ -174,6 +174,7 @@ export const TABLE_FIELDS: readonly Field[] = [
   { path: "passwordSecretRef", share: 0.6, draw: password },
   { path: "access", share: 0.5, draw: (_, { spec }) => (spec.passwordSecretRef === undefined ? "Open" : undefined) },
   { path: "connectionSecret", share: 0.3, draw: (dice, { name }) => `${name}-${dice.pick(["a", "b"])}` },
+  { path: "deliverTo", share: 0.2, draw: (dice, { name }) => [{ namespace: dice.pick(["a", "b"]), name }] },
   { path: "connectionSecretOmitsSsl", share: 0.2, draw: oneOf(true, false) },
   {
     path: "users",
@@ -184,6 +185,7 @@ export const TABLE_FIELDS: readonly Field[] = [
         passwordSecretRef: password(dice),
         rules: dice.pick(["+@all ~* &*", "+@all -flushall ~?:* &?:*"]),
         ...dice.maybe({ connectionSecret: `${name}-${USER}` }),
+        ...dice.maybe({ deliverTo: [{ namespace: "a", name: `${name}-${USER}` }] }, 0.3),
         ...dice.maybe({ readFrom: "Leader" }, 0.3),
       },
       ...(dice.chance(0.7)

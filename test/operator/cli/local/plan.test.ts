@@ -126,6 +126,16 @@ describe("planLocalCluster", () => {
     expect(noticesOf("{replicas: 5}")).toEqual([expect.stringMatching(/^spec.etcd.managed has no effect/)]);
   });
 
+  test("ignores `deliverTo` with a notice, and a team's Secret that has the name of a password's", () => {
+    const metadata = "{name: s, namespace: shop, annotations: {pika.io/connection-from: db/demo/t}}";
+    const ofTeam = `---\napiVersion: v1\nkind: Secret\nmetadata: ${metadata}\n`;
+    const spec = "passwordSecretRef: {name: s, key: password}, deliverTo: [{namespace: shop, name: s}]";
+    const text = cluster("{nodes: {}}") + table(`{clusterRef: {name: demo}, ${spec}}`) + ofTeam + secret + ofTeam;
+    const { notices, tables } = plan(text, true);
+    expect(notices).toEqual(["deliverTo has no effect outside Kubernetes and is ignored"]);
+    expect(tables[0]?.password).toBe("pw");
+  });
+
   test("uses a test certificate, with a notice that spec.tls.certManager has no effect outside Kubernetes", () => {
     const { tls, notices } = plan(
       cluster("{nodes: {}, tls: {mode: Required, certManager: {issuerRef: {name: i}}}}"),
