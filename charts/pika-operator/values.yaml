@@ -58,6 +58,7 @@ rbac:
   #          issues by default needs c-tls-ca and c-tls-generated. Add c-tls-issued for tls.certManager, each
   #          connectionSecret, and every Secret that a spec names. If one is not listed, the resource reports Forbidden with its name.
   #          Add c-read-only-token for viewerRoles. Without it, the cluster works and has no such token.
+  # For a Secret of deliverTo that these rights do not cover, its team grants a Role (docs/operations/teams.md).
   secrets: watch
   secretNames: []
   # With watchNamespaces, adds a ClusterRole that allows patching PikaTables. When a watched namespace is deleted, the

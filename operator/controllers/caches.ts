@@ -169,6 +169,12 @@ export class Caches {
     return caches;
   }
 
+  /** Returns the reader of a namespace's Secrets. Returns undefined if the operator does not watch them, or may not. */
+  watchedSecrets(namespace: string): SecretReader | undefined {
+    const { secrets } = this.#byNamespace.get(namespace) ?? this.#byNamespace.get("") ?? {};
+    return secrets?.metadata.forbidden === undefined ? secrets : undefined;
+  }
+
   keys(kind: ReconciledKind): string[] {
     return [...this.#byNamespace.values()].flatMap((caches) => [...caches[kind].keys()]);
   }
@@ -249,6 +255,11 @@ export class Caches {
       storeOf(caches, SECRETS).onChange(({ key, object }) => {
         if (object.metadata.annotations?.[GENERATED_FOR] === undefined) return;
         for (const table of tables.byIndex(BY_SECRET, key)) wakeTable(keyOf(table), false);
+      });
+      // The tables' connection Secrets repeat the CA for clients.
+      storeOf(caches, SECRETS).onChange(({ object }) => {
+        const { name, labels } = object.metadata;
+        if (name === secretNames.clients(labels?.[CLUSTER_LABEL] ?? "")) clusterKeys(object).forEach(wakeTablesOf);
       });
       const { metadata } = caches.secrets;
       metadata.onChange(({ key }) => {

@@ -18,6 +18,7 @@ export const JOBS = builtIn("batch", "jobs", "Job");
 export const DISRUPTION_BUDGETS = builtIn("policy", "poddisruptionbudgets", "PodDisruptionBudget");
 export const NETWORK_POLICIES = builtIn("networking.k8s.io", "networkpolicies", "NetworkPolicy");
 
+export const NAMESPACES: Resource = { ...builtIn("", "namespaces", "Namespace"), isNamespaced: false };
 export const NODES: Resource = { ...builtIn("", "nodes", "Node"), isNamespaced: false };
 export const VOLUMES: Resource = { ...builtIn("", "persistentvolumes", "PersistentVolume"), isNamespaced: false };
 

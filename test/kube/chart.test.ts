@@ -359,6 +359,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
       ["create", "pods"],
       ["create", "persistentvolumeclaims"],
       ["list", "resourcequotas"],
+      ["get", "namespaces"],
     ];
     for (const [verb, what] of may) {
       await waitFor(() => isAllowed(ACCOUNT, `${verb} ${what}`, "two"), { what: `the right to ${verb} ${what}` });

@@ -40,10 +40,25 @@ export async function ensureBindings(
   return { ...plan, binding, userBindings, blocker: plan.blocker ?? blocker };
 }
 
+/** Reads the CA of the certificate that nodes present to clients. `ca` is undefined without TLS. Throws the API client's errors. */
+export async function readServedCa(
+  observation: TableObservation,
+  deps: TableChildDeps,
+): Promise<{ readonly ca: string | undefined } | Blocker> {
+  const { live } = observation;
+  const name = servedCertificateOf(observation);
+  if (name === undefined) return { ca: undefined };
+  const scope = { namespace: live.metadata.namespace ?? "", name };
+  const certificate = await deps.runtime.reader.read(scope, tableChildCall(live, SECRETS, deps));
+  if (!certificate) return retry("Applying", `the Secret ${name} is being made`);
+  return { ca: textsOf(certificate)["ca.crt"] ?? "" };
+}
+
 class BindingReconciler {
   /** The names of the connection Secrets that are known to exist for the table and its users. */
   readonly names: Set<string>;
   readonly #observation: TableObservation;
+  readonly #deps: TableChildDeps;
   readonly #runtime: OperatorRuntime;
   readonly #namespace: string;
   readonly #call: ChildCall;
@@ -53,6 +68,7 @@ class BindingReconciler {
     const { binding, userBindings = [] } = live.status ?? {};
     this.names = new Set([binding, ...userBindings].flatMap((each) => each?.name ?? []));
     this.#observation = observation;
+    this.#deps = deps;
     this.#runtime = deps.runtime;
     this.#namespace = live.metadata.namespace ?? "";
     this.#call = tableChildCall(live, SECRETS, deps);
@@ -94,12 +110,11 @@ class BindingReconciler {
 
   async #write(binding: Binding): Promise<Blocker | undefined> {
     const { name, field, isSpreading } = binding;
-    const served = servedCertificateOf(this.#observation);
-    const certificate = served === undefined ? undefined : await this.#read(served);
-    if (served !== undefined && !certificate) return retry("Applying", `the Secret ${served} is being made`);
+    const served = await readServedCa(this.#observation, this.#deps);
+    if (!("ca" in served)) return served;
     if (!this.names.has(name)) await this.#adopt(binding);
     const before = isSpreading ? await this.#read(name) : undefined;
-    const facts = { ca: certificate && (textsOf(certificate)["ca.crt"] ?? ""), before: before && textsOf(before) };
+    const facts = { ca: served.ca, before: before && textsOf(before) };
     const { object } = planBinding(this.#observation, binding, facts);
     const inherited = inheritedByCluster(this.#observation.cluster);
     const result = await this.#runtime.children.apply(object, { ...this.#call, inherited });

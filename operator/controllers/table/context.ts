@@ -1,6 +1,9 @@
 /** The context that a PikaTable's reconcile steps share, and the predicates that decide which steps run. */
 
 import { objectKey } from "../../kube/core/api-object.ts";
+import type { SecretReader } from "../../kube/secret-reader.ts";
+import type { DeliveryReport } from "../delivery/core/delivery-status.ts";
+import { findForbiddenClusters } from "../forbidden.ts";
 import type { Step, StepContext } from "../step-runner.ts";
 import type { TablePlan } from "./core/plan-table.ts";
 import { clusterNameOf, type LiveTable, type TableObservation, type TableSpec } from "./core/table-observation.ts";
@@ -11,6 +14,10 @@ export interface TableContext extends StepContext {
   spec?: TableSpec;
   /** Whether the cached poll of the managers predates our last request for this table. */
   isPollStale?: boolean;
+  /** The state of the Secrets of `deliverTo`. Undefined if the PikaTable neither lists nor records any. */
+  deliveries?: DeliveryReport;
+  /** Returns the reader of a namespace's Secrets, if a watch keeps it current. */
+  readonly watchedSecrets: (namespace: string) => SecretReader | undefined;
 }
 
 /** The context after `parseSpec`. */
@@ -29,6 +36,15 @@ export const hasSpec = (context: TableContext): context is ParsedTable => contex
 export const isPlanned = (context: TableContext): context is PlannedTable => "plan" in context;
 
 export const isBeingDeleted = ({ live }: TableContext): boolean => live.metadata.deletionTimestamp !== undefined;
+
+/**
+ * Whether the table's PikaCluster is missing or being deleted.
+ * If the operator may not list PikaClusters, a missing one does not count, because it may still exist.
+ */
+export function isClusterGone({ live, caches }: TableContext): boolean {
+  const cluster = caches.clusters.byKey(clusterKeyOf(live));
+  return cluster ? cluster.metadata.deletionTimestamp !== undefined : !findForbiddenClusters(caches);
+}
 
 /** Returns `namespace/name` of the table's PikaCluster, even if the rest of the spec is invalid. */
 export function clusterKeyOf(live: LiveTable): string {

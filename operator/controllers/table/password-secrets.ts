@@ -1,5 +1,6 @@
 /** Reads the Secrets with the passwords of a table and its users. If access to one Secret is forbidden, the others are still read. */
 
+import { PASSWORD_OF } from "../../api/v1alpha1/table/delivery.ts";
 import { objectKey } from "../../kube/core/api-object.ts";
 import type { Secret } from "../../kube/secret-reader.ts";
 import { BY_SECRET, type NamespaceCaches } from "../caches.ts";
@@ -15,21 +16,28 @@ import type { LiveTable, TableObservation, TableSpec } from "./core/table-observ
 export async function readPasswordSecrets(
   spec: TableSpec,
   read: (name: string) => Promise<Secret | undefined>,
-): Promise<Pick<TableObservation, "password" | "userSecrets" | "unreadable">> {
+): Promise<Pick<TableObservation, "password" | "userSecrets" | "passwordOwners" | "unreadable">> {
   const { passwordSecretRef } = spec;
   const secrets = new Map<string, UserSecret>();
+  const passwordOwners = new Map<string, string>();
   const unreadable = new Map<string, Blocker>();
   for (const name of listPasswordSecrets(spec)) {
     try {
       const secret = await read(name);
       secrets.set(name, secret && (secret.data ?? {}));
+      passwordOwners.set(name, secret?.metadata.annotations?.[PASSWORD_OF] ?? "");
     } catch (error) {
       const forbidden = forbiddenOf(error);
       if (!forbidden) throw error;
       unreadable.set(name, forbidden);
     }
   }
-  return { password: passwordSecretRef && secrets.get(passwordSecretRef.name), userSecrets: secrets, unreadable };
+  return {
+    password: passwordSecretRef && secrets.get(passwordSecretRef.name),
+    userSecrets: secrets,
+    passwordOwners,
+    unreadable,
+  };
 }
 
 /** Lists the password Secrets that the spec names as other PikaTables' connection Secrets, if those hold generated passwords. */

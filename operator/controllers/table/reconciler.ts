@@ -3,6 +3,8 @@
 import { namespaceOf } from "../../kube/core/api-object.ts";
 import type { ReconcileResult, Reconciler } from "../../runtime/controller.ts";
 import { ensureRestore } from "../backup/restore-reconciler.ts";
+import { checkDeliveries } from "../delivery/check-deliveries.ts";
+import { fillSecrets } from "../delivery/fill-secrets.ts";
 import { ensureReplicator } from "../standby/replicator-reconciler.ts";
 import { isBlocked, Outcome, type ReconcilerDeps, runReconcile, type Step, stop, when } from "../step-runner.ts";
 import { ensureBindings } from "./binding-reconciler.ts";
@@ -15,7 +17,8 @@ import { sendSpec } from "./steps/send-spec.ts";
 import { writeTableStatus } from "./steps/write-status.ts";
 
 const STEPS: Step<TableContext>[] = [
-  // Release the finalizer first, so that an invalid spec cannot block a deletion that needs no manager.
+  // These two come first, so that an invalid spec can block neither the end of a consent nor a deletion that needs no manager.
+  checkDeliveries,
   releaseFinalizer,
   when(isReleased, [stop]),
   parseSpec,
@@ -31,6 +34,7 @@ const STEPS: Step<TableContext>[] = [
     // Add the finalizer before the managers create the table, so that a deletion cannot leave its data behind.
     updateFinalizer,
     sendSpec,
+    fillSecrets,
   ]),
 ];
 
@@ -45,6 +49,8 @@ export class TableReconciler implements Reconciler {
     const caches = this.#deps.caches.of(namespaceOf(key));
     const live = caches.tables.byKey(key);
     if (!live) return {};
-    return runReconcile({ ...this.#deps, caches, signal, live, outcome: new Outcome() }, STEPS, writeTableStatus);
+    const watchedSecrets = (namespace: string) => this.#deps.caches.watchedSecrets(namespace);
+    const context = { ...this.#deps, caches, watchedSecrets, signal, live, outcome: new Outcome() };
+    return runReconcile(context, STEPS, writeTableStatus);
   }
 }

@@ -272,6 +272,10 @@ rules:
   - apiGroups: [""]
     resources: [pods/eviction]
     verbs: [create]
+  # For deliverTo: the labels of a team's namespace tell whether spec.networkPolicy.clients admits it.
+  - apiGroups: [""]
+    resources: [namespaces]
+    verbs: [get]
   # Events use the core API, because events.k8s.io rejects the timestamps that older tools sort by.
   - apiGroups: [""]
     resources: [events]

@@ -359,6 +359,27 @@ const ROWS = {
       ExposedWithoutPassword: "The cluster has `service.announce`, and the tables in the message have no password.",
     },
   },
+  SecretsDelivered: {
+    on: "PikaTable",
+    meaning:
+      "Whether every Secret of [`deliverTo`](../operations/teams.md#in-another-namespace) holds its login. The message has a line for each problem, and the reason is that of the first. It does not affect `Ready`.",
+    reasons: {
+      Delivered: "True. Every Secret is filled.",
+      NotEmptied:
+        "True. The listed Secrets are filled, but one that is no longer listed cannot be emptied. The operator tries for a day.",
+      NetworkPolicyUnchecked:
+        "True. Every Secret is filled, but `networkPolicy.clients` may exclude a namespace. It depends on an `ipBlock`, or on labels that the operator may not read.",
+      Pending: "False. The cluster does not have the password yet, or the operator is about to write the Secret.",
+      SecretNotFound: "False. The team has not created its Secret.",
+      NotRequested: "False. The Secret's annotation `pika.io/connection-from` is missing, or names another login.",
+      PasswordNotShared:
+        "False. The password's own Secret lacks the annotation `pika.io/password-of` for this table, or is one of the cluster's credentials.",
+      FieldConflict: "False. The team has put keys of the same names into its Secret. The other keys are filled.",
+      BlockedByNetworkPolicy: "False. `networkPolicy.clients` excludes a namespace. Its Secrets are filled anyway.",
+      Forbidden: "False. The operator may not get or patch a Secret.",
+      Failed: "False. A request to Kubernetes failed, and the operator retries.",
+    },
+  },
   AddressesAnnounced: {
     on: "PikaCluster",
     meaning:

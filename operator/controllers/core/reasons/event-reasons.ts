@@ -28,6 +28,8 @@ export const EVENT_REASONS = {
   RevisionNotUpdated:
     "A pod template changed without a restart, and Kubernetes refuses that template or the pods' new revision label. The pods keep running.",
   Scaled: "The number of nodes changed.",
+  SecretAbandoned:
+    "The operator gave up emptying a Secret of `deliverTo`, because Kubernetes refuses that. If the Secret still exists, change the password.",
   TableRetained:
     "A deleted PikaTable with `deletionPolicy: Delete` left its table to a PikaTable that waits to adopt it.",
   Undrained: "A scale-in was cancelled or a volume was replaced, and the node takes replicas again.",

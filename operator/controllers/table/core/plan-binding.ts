@@ -16,74 +16,91 @@ import { connectionSecretOf } from "./plan-password.ts";
 import type { TablePlan } from "./plan-table.ts";
 import { passwordRefOf, type TableObservation, tableNameOf } from "./table-observation.ts";
 
-export interface Binding {
-  /** The name of the Secret. */
-  readonly name: string;
-  /** The spec field that names the Secret, for messages. */
-  readonly field: string;
-  /** The user whose Secret this is. Undefined for the table's own Secret. */
+/** The table's own login, or a user's. */
+export interface Login {
+  /** Undefined for the table's own login. */
   readonly user: string | undefined;
   readonly login: string;
+  /** Where the password is. Undefined if no Secret has it. */
+  readonly ref: SecretKeyRef | undefined;
   /**
-   * The passwords to put in the Secret, the current one first. Undefined until the managers have stored them, so that
+   * The passwords to put in a Secret, the current one first. Undefined until the managers have stored them, so that
    * applications do not get a password that the cluster does not know yet.
    */
   readonly passwords: readonly string[] | undefined;
   /** Whether some node has not applied the passwords yet. */
   readonly isSpreading: boolean;
+}
+
+export interface Binding extends Login {
+  /** The name of the Secret. */
+  readonly name: string;
+  /** The spec field that names the Secret, for messages. */
+  readonly field: string;
   /** Why the Secret must not be written. */
   readonly fault: Blocker | undefined;
 }
 
-/** Lists the desired connection Secrets: the table's first, then the users' in the order of the spec. */
-export function listBindings(observation: TableObservation, plan: TablePlan): Binding[] {
-  const { live, spec } = observation;
-  const table = tableNameOf(live);
+/** Lists the table's login, and then the users' in the order of the spec. */
+export function listLogins(observation: TableObservation, plan: TablePlan): Login[] {
+  const table = tableNameOf(observation.live);
   const isSpreading = (plan.known?.behind?.length ?? 0) > 0;
   const own = {
-    name: connectionSecretOf(observation),
-    field: "spec.connectionSecret",
     user: undefined,
     login: table,
     ref: passwordRefOf(observation),
     passwords: plan.users?.storedTablePasswords,
   };
-  const ofUsers = (spec.users ?? []).map(({ name, connectionSecret = "", passwordSecretRef }, index) => ({
-    name: connectionSecret,
-    field: `spec.users[${index}].connectionSecret`,
+  const ofUsers = (observation.spec.users ?? []).map(({ name, passwordSecretRef }) => ({
     user: name,
     login: loginOf(table, name),
     ref: passwordSecretRef,
     passwords: plan.users?.storedPasswords.get(name),
   }));
-  const wanted = [own, ...ofUsers].filter(({ name }) => name !== "");
+  return [own, ...ofUsers].map((login) => ({ ...login, isSpreading }));
+}
+
+/** Lists the desired connection Secrets, in the order of `listLogins`. */
+export function listBindings(observation: TableObservation, plan: TablePlan): Binding[] {
+  const { users = [] } = observation.spec;
+  const placeOf = ({ user }: Login) => {
+    if (user === undefined) return { name: connectionSecretOf(observation), field: "spec.connectionSecret" };
+    const index = users.findIndex(({ name }) => name === user);
+    return { name: users[index]?.connectionSecret ?? "", field: `spec.users[${index}].connectionSecret` };
+  };
+  const wanted = listLogins(observation, plan)
+    .map((login) => ({ ...login, ...placeOf(login) }))
+    .filter(({ name }) => name !== "");
   if (wanted.length === 0) return [];
   const findLeak = guardOf(observation);
-  return wanted.map(({ ref, ...binding }) => {
-    const { name, field } = binding;
+  return wanted.map((binding) => {
+    const { name, field, ref } = binding;
     const first = wanted.find((other) => other.name === name)?.field;
-    const fault = first === field ? findLeak(name, ref) : `${first} has the name ${name}, too; take another name`;
-    return {
-      ...binding,
-      isSpreading,
-      fault: fault === undefined ? undefined : fail("InvalidSpec", `${field}: ${fault}`),
-    };
+    const fault =
+      first === field
+        ? (findNameFault(observation, name) ?? (ref && findLeak(ref)))
+        : `${first} has the name ${name}, too; take another name`;
+    return { ...binding, fault: fault === undefined ? undefined : fail("InvalidSpec", `${field}: ${fault}`) };
   });
 }
 
+/** A connection Secret must not take the place of one of the cluster's Secrets, or of a generated password. */
+function findNameFault({ spec }: TableObservation, name: string): string | undefined {
+  if (isGeneratedSecretName(name)) return `${name} is reserved for a generated password; take another name`;
+  const isOfCluster = listOwnSecrets(spec.clusterRef.name).includes(name);
+  return isOfCluster ? `${name} is a Secret of the cluster; take another name` : undefined;
+}
+
 /**
- * Returns a function that checks a PikaTable's connection Secret, and returns an error message if either rule is broken:
- * - The password must not be copied from one of the cluster's own credentials, or from another table's generated password.
- * - The Secret must not have the name of one of the cluster's Secrets, or of a generated password.
- *
- * Without these rules, a user who may edit one PikaTable could gain access to all tables.
+ * Returns a function that says why a password must not be copied into another Secret: it is one of the cluster's own credentials,
+ * or another table's generated password. Otherwise a user who may edit one PikaTable could gain access to all tables.
  */
-function guardOf({
+export function guardOf({
   live,
   spec,
   cluster,
   foreignBindings,
-}: TableObservation): (name: string, ref: SecretKeyRef | undefined) => string | undefined {
+}: TableObservation): (ref: SecretKeyRef) => string | undefined {
   const own = listOwnSecrets(spec.clusterRef.name);
   // Collect the cluster's Secret names from its raw spec, so that they are found even if the spec is invalid.
   // Also read the last accepted spec, whose Secrets stay in use after a refused edit.
@@ -105,12 +122,10 @@ function guardOf({
   const generated = generatedPasswordRef({ metadata: live.metadata, spec }).name;
   const isForeign = ({ name }: SecretKeyRef) =>
     (isGeneratedSecretName(name) && name !== generated) || foreignBindings?.has(name);
-  return (name, ref) => {
-    if (isGeneratedSecretName(name)) return `${name} is reserved for a generated password; take another name`;
-    if (ref && isForeign(ref))
+  return (ref) => {
+    if (isForeign(ref))
       return `it would give away another table's generated password, from Secret ${ref.name}; copy that password into a Secret of its own`;
-    if (own.includes(name)) return `${name} is a Secret of the cluster; take another name`;
-    if (!ref || !([...own, ...named].includes(ref.name) || isAdmin(ref))) return undefined;
+    if (!([...own, ...named].includes(ref.name) || isAdmin(ref))) return undefined;
     return `it would give away a value of the cluster's Secret ${ref.name}; use a password of its own`;
   };
 }
@@ -142,31 +157,32 @@ export interface BindingFacts {
   readonly before?: SecretTexts | undefined;
 }
 
-export function planBinding(
-  observation: TableObservation,
-  binding: Binding,
-  { ca, before }: BindingFacts,
-): PlannedChild {
+export function planBinding(observation: TableObservation, binding: Binding, facts: BindingFacts): PlannedChild {
+  const place = { namespace: observation.live.metadata.namespace ?? "", name: observation.spec.clusterRef.name };
+  return bindingSecret(place, binding.name, entriesOf(observation, binding, facts));
+}
+
+/** Returns the keys and values with which an application connects as `login`. */
+export function entriesOf(observation: TableObservation, login: Login, { ca, before }: BindingFacts): SecretTexts {
   const { live, spec, cluster, clusterDomain } = observation;
   const { namespace = "" } = live.metadata;
   const { clusterRef } = spec;
   const certified = ca === undefined ? undefined : cluster?.status?.tls?.clients?.host;
-  const entries = bindingEntries({
+  return bindingEntries({
     host: certified ?? `${clusterRef.name}.${namespace}.svc.${clusterDomain}`,
     port: PORTS.client,
-    table: binding.login,
-    password: choosePassword(binding, before),
+    table: login.login,
+    password: choosePassword(login, before),
     tls: ca === undefined ? undefined : { ca, acceptsPlain: servedModeOf(cluster?.status) === "Preferred" },
     omitsSsl: spec.connectionSecretOmitsSsl,
   });
-  return bindingSecret({ namespace, name: clusterRef.name }, binding.name, entries);
 }
 
 /**
  * Chooses the password for the connection Secret. During a rotation, the Secret keeps the previous password until all nodes have
  * the new one. A revoked password is replaced at once.
  */
-function choosePassword({ login, passwords = [], isSpreading }: Binding, before: SecretTexts | undefined): string {
+function choosePassword({ login, passwords = [], isSpreading }: Login, before: SecretTexts | undefined): string {
   const [current = "", previous] = passwords;
   if (!isSpreading || previous === undefined) return current;
   return before?.username === login && before.password === previous ? previous : current;

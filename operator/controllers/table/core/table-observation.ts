@@ -60,6 +60,8 @@ export interface TableObservation {
   readonly foreignBindings?: ReadonlySet<string>;
   /** The Secrets that `spec.users` name, by name. */
   readonly userSecrets?: ReadonlyMap<string, UserSecret>;
+  /** The annotation `PASSWORD_OF` of each password Secret that the spec names, from the same version as its values. */
+  readonly passwordOwners?: ReadonlyMap<string, string>;
   /**
    * The permission error for each password Secret that may not be read, by name.
    * Such a Secret is undefined in `password` and `userSecrets`.

@@ -1,8 +1,7 @@
 /** The steps that add and remove a PikaTable's finalizer. */
 
-import { findForbiddenClusters } from "../../forbidden.ts";
 import type { StepResult } from "../../step-runner.ts";
-import { clusterKeyOf, isBeingDeleted, type PlannedTable, type TableContext } from "../context.ts";
+import { isBeingDeleted, isClusterGone, type PlannedTable, type TableContext } from "../context.ts";
 import { hasFinalizer, setFinalizer } from "../finalizer.ts";
 
 /**
@@ -11,14 +10,10 @@ import { hasFinalizer, setFinalizer } from "../finalizer.ts";
  * - The PikaTable is being deleted, and its `deletionPolicy` is not `Delete`.
  */
 export async function releaseFinalizer(context: TableContext): Promise<StepResult> {
-  const { live, caches } = context;
+  const { live } = context;
   const { deletionPolicy } = (live.spec ?? {}) as { readonly deletionPolicy?: unknown };
   const isRetained = isBeingDeleted(context) && deletionPolicy !== "Delete";
-  const cluster = caches.clusters.byKey(clusterKeyOf(live));
-  // If the operator may not list PikaClusters, do not treat a missing cluster as gone.
-  // It may still exist, and removing the finalizer would leave the table's data in it forever.
-  const isClusterGone = cluster ? cluster.metadata.deletionTimestamp !== undefined : !findForbiddenClusters(caches);
-  if (isRetained || isClusterGone) context.live = await setFinalizer(context, false);
+  if (isRetained || isClusterGone(context)) context.live = await setFinalizer(context, false);
 }
 
 /** Whether the PikaTable is being deleted, and no longer waits for the operator. */

@@ -4,6 +4,7 @@ import isNewer from "semver/functions/gt.js";
 import { sha256 } from "../../../../node/base/auth/mac.ts";
 import { tableSpec } from "../../../api/v1alpha1/pika-table.ts";
 import { failOnSchema } from "../../core/spec-fault.ts";
+import { fillSecrets } from "../../delivery/fill-secrets.ts";
 import type { StepResult } from "../../step-runner.ts";
 import { ensureBindings } from "../binding-reconciler.ts";
 import { clusterKeyOf, type TableContext } from "../context.ts";
@@ -42,7 +43,9 @@ export async function applyCredentials(context: TableContext): Promise<StepResul
   if (runtime.isLeading && version !== undefined && !isNewer(version, settings.programVersion)) {
     const plan = planCredentials(observation, sha256);
     await ensureBindings(observation, plan, context);
-    await sendPlan({ ...context, spec, observation, plan });
+    const planned = { ...context, spec, observation, plan };
+    await sendPlan(planned);
+    await fillSecrets(planned);
   }
   outcome.requeue(poller.idleDelayMs(clusterKeyOf(live)));
 }

@@ -4,6 +4,7 @@ import { PIKA_TABLES } from "../../../resources/kinds.ts";
 import { deadlineLeftMs, isBriefOutage } from "../../core/conditions.ts";
 import type { StatusReport } from "../../core/health/notices.ts";
 import { type Blocker, POLL_MS, retryDelayMs } from "../../core/task.ts";
+import { withDeliveries } from "../../delivery/core/delivery-status.ts";
 import { forbiddenOrThrow } from "../../forbidden.ts";
 import { eventsOfTable } from "../../status/core/status-events.ts";
 import { publishStatus, refuse } from "../../status/status-publisher.ts";
@@ -56,5 +57,9 @@ async function publish(context: TableContext, report: StatusReport<TableStatus>)
   const live = store.latest(context.live);
   // The PikaTable was deleted meanwhile. A new one of the same name must not inherit this status, or it could skip its restore.
   if (!live) return 0;
-  return publishStatus(report, { ...context, resource: PIKA_TABLES, live, store, eventsOf: eventsOfTable });
+  const status = withDeliveries(report.status, context.live, context.deliveries);
+  return publishStatus(
+    { ...report, status },
+    { ...context, resource: PIKA_TABLES, live, store, eventsOf: eventsOfTable },
+  );
 }
