@@ -9,7 +9,6 @@ import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from "node:fs"
 import { dirname, join } from "node:path";
 import { cacheFolder, hasMicromamba, installCondaProgram, MICROMAMBA_ADVICE } from "../support/conda.ts";
 import { say } from "../support/say.ts";
-import { downloadExternalSecretsCrds, EXTERNAL_SECRETS_CRDS } from "./external-secrets.ts";
 import { BINARIES, cachedPath, missingCommands, searchPath, TOOL_SETS, type ToolSet } from "./tool-cache.ts";
 
 /** Builds in a temporary folder and then renames the program into place, so a concurrent or killed run leaves no partial file. */
@@ -61,15 +60,5 @@ for (const set of TOOL_SETS) {
   for (const program of missing) {
     if (set.source === "go") buildWithGo(program);
     else installCondaProgram(set, program);
-  }
-}
-
-if (!existsSync(EXTERNAL_SECRETS_CRDS)) {
-  if (missingCommands(["go"]).length === 0) {
-    say("downloading the CRDs of External Secrets with Go");
-    downloadExternalSecretsCrds();
-  } else {
-    process.stderr.write("the CRDs of External Secrets are missing: install Go (https://go.dev/dl/)\n");
-    if (process.env.CI === "true") process.exitCode = 1;
   }
 }

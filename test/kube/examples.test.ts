@@ -6,10 +6,9 @@
  * - Argo CD's health scripts classify each cluster state correctly. They run in redis-server, which has Lua 5.1 like Argo CD.
  */
 
-import { execFile, spawnSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import { readOptions } from "../../node/base/options.ts";
@@ -26,7 +25,6 @@ import { waitFor } from "../support/wait-for.ts";
 import { ControlPlane } from "./control-plane/control-plane.ts";
 import { KubeApi } from "./control-plane/kube-api.ts";
 import { hasOwnControlPlane } from "./control-plane/shared-control-plane.ts";
-import { EXTERNAL_SECRETS_CRDS } from "./external-secrets.ts";
 import { missingCommands, missingPrograms, programPath } from "./tool-cache.ts";
 
 const EXAMPLES = join(import.meta.dirname, "../../examples");
@@ -48,9 +46,7 @@ const KUSTOMIZE = ["kustomize/kustomization.yaml", "kustomize/name-references.ya
 const LOCAL_ONLY = "local-backup.yaml";
 /** An example without Pika resources. test/migration/import-job.test.ts runs its command line. */
 const IMPORT_JOB = "import-job.yaml";
-/** An example without Pika resources, which has its own tests below. */
-const EXTERNAL_SECRETS = "external-secrets.yaml";
-const files = all.filter((name) => !KUSTOMIZE.includes(name) && name !== EXTERNAL_SECRETS);
+const files = all.filter((name) => !KUSTOMIZE.includes(name));
 const readText = (name: string): string => readFileSync(join(EXAMPLES, name), "utf8");
 const readObjects = (name: string): readonly Manifest[] =>
   parseAllDocuments(readText(name)).map((document) => document.toJS() as Manifest);
@@ -89,7 +85,6 @@ test("the examples folder has exactly the files that the docs refer to", () => {
   expect(all).toEqual([
     "application.yaml",
     "external-etcd.yaml",
-    EXTERNAL_SECRETS,
     "gitops/argo-cd/application.yaml",
     "gitops/argo-cd/health.yaml",
     "gitops/flux/clusters.yaml",
@@ -212,69 +207,6 @@ describe.runIf(hasOwnControlPlane("the examples on an API server"))("a real API 
       const metadata = { ...child.metadata, namespace: "default" };
       if (apiVersion) await expect(dryRun({ ...child, apiVersion, metadata })).resolves.toBeDefined();
     }
-  });
-
-  const noCrds = existsSync(EXTERNAL_SECRETS_CRDS) ? "" : "no CRDs of External Secrets: run make test-tools";
-
-  describe.runIf(canRun("the example for External Secrets", noCrds || noKubectl))("with External Secrets' CRDs", () => {
-    const objects = readObjects(EXTERNAL_SECRETS);
-    const [store, copy] = objects.slice(-2) as [Manifest, Manifest];
-    const kubectl = async (line: string, ...more: string[]): Promise<string> => {
-      const args = [
-        `--kubeconfig=${plane.kubeconfig}`,
-        `--cache-dir=${plane.kubeconfig}.cache`,
-        ...line.split(" "),
-        ...more,
-      ];
-      return (await promisify(execFile)(programPath("kubectl"), args)).stdout;
-    };
-
-    beforeAll(async () => {
-      await kubectl("create -f", EXTERNAL_SECRETS_CRDS);
-      for (const name of ["databases", "shop"])
-        await api.apply(`/api/v1/namespaces/${name}`, { apiVersion: "v1", kind: "Namespace", metadata: { name } });
-      for (const { apiVersion, kind } of [store, copy]) {
-        const isListed = (found: unknown) => JSON.stringify(found).includes(`"${kind}"`);
-        await waitFor(() => api.get(`/apis/${apiVersion}`).then(isListed, () => false), {
-          what: `${kind} to be served`,
-        });
-      }
-    }, 60_000);
-
-    test("accepts the example, and refuses a misspelled field", async () => {
-      for (const object of objects) await dryRun(object);
-      expect(copy.spec?.secretStoreRef).toEqual({ kind: store.kind, name: store.metadata.name });
-      const misspelled = JSON.parse(JSON.stringify(store).replace("remoteNamespace", "namespace")) as Manifest;
-      await expect(dryRun(misspelled)).rejects.toThrow("unknown field");
-    });
-
-    test("lets the SecretStore's service account read the connection Secret, and no other Secret", {
-      timeout: 60_000,
-    }, async () => {
-      await kubectl("apply -f", join(EXAMPLES, EXTERNAL_SECRETS));
-      const namespace = readField(store, "spec.provider.kubernetes.remoteNamespace");
-      const account = readField(store, "spec.provider.kubernetes.auth.serviceAccount.name");
-      const source = readField(copy, "spec.dataFrom.0.extract.key");
-      await api.get(`/api/v1/namespaces/${store.metadata.namespace}/serviceaccounts/${account}`);
-      const secrets = `/api/v1/namespaces/${namespace}/secrets`;
-      for (const name of [source, "main-admin"])
-        await api.post(secrets, { metadata: { name }, stringData: { uri: "u" } });
-      const asStore = (line: string) =>
-        kubectl(`${line} -n ${namespace} --as=system:serviceaccount:${store.metadata.namespace}:${account}`);
-      const read = await waitFor(() => asStore(`get --raw ${secrets}/${source}`).catch(() => undefined), {
-        what: "the Role to apply",
-      });
-      expect(JSON.parse(read).data).toEqual({ uri: btoa("u") });
-      // External Secrets marks a store as ready if a self-review of its permissions, like this one, shows `get` on Secrets.
-      const rules = (await asStore("auth can-i --list")).split("\n").filter((line) => line.startsWith("secrets"));
-      expect(rules.map((line) => line.trim().split(/ +/))).toEqual([["secrets", "[]", `[${source}]`, "[get]"]]);
-      for (const line of [
-        `get --raw ${secrets}/main-admin`,
-        `get --raw ${secrets}`,
-        `delete --raw ${secrets}/${source}`,
-      ])
-        await expect(asStore(line)).rejects.toThrow("Forbidden");
-    });
   });
 
   test("refuses an example with an unknown field", async () => {
