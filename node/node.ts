@@ -201,7 +201,7 @@ class PikaNode implements RunningNode {
   }
 
   async #serveAlone(directory: DataDirectory, plane: DataPlane, topology: TopologySource): Promise<void> {
-    const { passwordFile, protectedMode, tlsDir, tlsMode } = this.#options;
+    const { passwordFile, tlsDir, tlsMode } = this.#options;
     if (tlsDir !== "" && tlsMode === "disabled") this.#log.warn({}, "--tls-dir is not used until --tls-mode is set");
     logExposure(this.#options, this.#log);
     let source = topology;
@@ -219,7 +219,7 @@ class PikaNode implements RunningNode {
     await this.#run(new SyncedReplies({ clock: this.#clock, self, plane, topology: own }));
     const calls = this.#createCalls(plane, source, self);
     await this.#run(calls);
-    const server = this.#createServer({ plane, source, calls, isProtected: protectedMode });
+    const server = this.#createServer({ plane, source, calls });
     if (users) server.useUserStore(users.store);
     await this.#run(server);
   }
@@ -379,7 +379,7 @@ class PikaNode implements RunningNode {
     return this.#storage;
   }
 
-  #createServer(what: { plane: DataPlane; source: TopologySource; calls: Calls; isProtected?: boolean }): ClientServer {
+  #createServer(what: { plane: DataPlane; source: TopologySource; calls: Calls }): ClientServer {
     const { plane, source, calls } = what;
     const storage = present(this.#storage, "the storage of a node that has a data plane");
     const { host, port, maxClients, idleSeconds, tcpKeepalive, slowlogMicros } = this.#options;
@@ -398,7 +398,8 @@ class PikaNode implements RunningNode {
         port,
         maxClients,
         idsFrom: this.#member === undefined ? 0 : drawFirstClientId(),
-        isProtected: what.isProtected ?? false,
+        isProtected: this.#options.protectedMode,
+        isStandalone: this.#member === undefined,
         tls: this.#options,
         ioThreads: this.#limits.ioThreads,
         openFiles,

@@ -121,6 +121,22 @@ export class Tables {
   #adminHashes: readonly string[] = [];
   /** The number of tables that have a password. */
   #lockedCount = 0;
+  #isProtected = false;
+  /** The tables to which protected mode applies. */
+  #protectedViews: readonly TableView[] = [];
+
+  /** Whether the node is in protected mode. */
+  get isProtected(): boolean {
+    return this.#isProtected;
+  }
+
+  /** Turns protected mode on or off. If that affects a table, the listeners are called as for a new topology. */
+  setProtected(isOn: boolean): void {
+    if (isOn === this.#isProtected) return;
+    this.#isProtected = isOn;
+    for (const view of this.#protectedViews) view.refusesRemoteClients = isOn;
+    if (this.#protectedViews.length > 0) for (const listener of this.#listeners) listener();
+  }
 
   /** Whether an administrator's password is set. */
   get hasAdmin(): boolean {
@@ -143,9 +159,13 @@ export class Tables {
       view.standby = undefined;
     }
     const isAnyStandalone = topology.tables.values().some(({ clientRouting }) => clientRouting === "Standalone");
+    const protectedViews: TableView[] = [];
     for (const table of topology.tables.values()) {
       const view = this.#byId.get(table.id) ?? new TableView(table.id, table.name, layoutOf(table));
       view.passwordHashes = table.passwordHashes;
+      const isProtected = table.isProtected === true && view.isOpen;
+      if (isProtected) protectedViews.push(view);
+      view.refusesRemoteClients = isProtected && this.#isProtected;
       view.isRedirecting = table.clientRouting === "Redirect" && view.ranges === undefined;
       view.isStandalone = table.clientRouting === "Standalone";
       view.hasSentinelClients = view.isStandalone || (table.name === DEFAULT_TABLE && isAnyStandalone);
@@ -169,6 +189,7 @@ export class Tables {
       this.#byName.set(table.name, view);
       if (!view.isOpen) this.#lockedCount++;
     }
+    this.#protectedViews = protectedViews;
     for (const listener of this.#listeners) listener();
   }
 

@@ -3,6 +3,7 @@
 import type { Clock } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
+import { isLoopback } from "../base/network/host-port.ts";
 import type { Calls } from "../calls/calls.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
 import type { UserStore } from "../meta/tables/user-store.ts";
@@ -81,6 +82,8 @@ export interface ClientServerOptions {
   readonly idsFrom?: number;
   /** Redis's protected mode; default: off. */
   readonly isProtected?: boolean;
+  /** Whether the node runs without managers, so that protected mode refuses whole connections. */
+  readonly isStandalone?: boolean;
   /** Threads that own the sockets and TLS; default: none. */
   readonly ioThreads?: number;
   /** The TLS settings of the client port. Default: no TLS. */
@@ -140,6 +143,7 @@ export class ClientServer implements Service {
   readonly #switches: MasterSwitches;
   /** TLS handshakes that failed, were given up or took too long. */
   #failedHandshakes = 0;
+  readonly #isOnLoopback: boolean;
   #userStore: UserStore | undefined;
 
   constructor(options: ClientServerOptions, deps: ClientServerDeps) {
@@ -148,6 +152,7 @@ export class ClientServer implements Service {
     const { turn, backlog } = calls;
     this.scripting = calls.scripting;
     this.tables = calls.tables;
+    this.#isOnLoopback = isLoopback(options.host);
     const pause = new ClientPause(clock);
     this.slowLog = new SlowLog(clock);
     this.statistics = new Statistics(clock, this.slowLog);
@@ -174,7 +179,7 @@ export class ClientServer implements Service {
     const dispatcher = new Dispatcher({ registry, calls, pause, departures, observers, users, statistics, clock, log });
     this.pubsub = new PubSub(deps, { dataDirectory: options.dataDirectory, limitBytes: clientBytes / 2 });
     this.#switches = new MasterSwitches({ clock, calls, clients: this.clients, interests: this.pubsub.interests });
-    const settings = settingsOf(options, statistics, this.slowLog);
+    const settings = settingsOf(options, { statistics, slowLog: this.slowLog, tables: calls.tables });
     this.tableConnections = new TableConnections({ clock, statistics });
     const memory = this.#createMemory(clientBytes, calls);
     this.memory = memory;
@@ -337,6 +342,11 @@ export class ClientServer implements Service {
     return this.#listener.port;
   }
 
+  /** Whether the node is in protected mode, and listens where remote clients can reach it. */
+  get mayRefuseRemoteClients(): boolean {
+    return this.tables.isProtected && !this.#isOnLoopback;
+  }
+
   get tlsCounts(): { readonly plainClients: number; readonly failedHandshakes: number } {
     return { plainClients: this.#listener.plainCount, failedHandshakes: this.#failedHandshakes };
   }
@@ -367,16 +377,20 @@ function outputLimitsOf(session: ClientSession, settings: ServerSettings, memory
   return limitSubscribers(limits, memory.isThrottled(memory.shareOf(memoryOwnerOf(access))), memory.working);
 }
 
-function settingsOf(options: ClientServerOptions, statistics: Statistics, slowLog: SlowLog): ServerSettings {
+function settingsOf(
+  options: ClientServerOptions,
+  parts: Pick<ServerSettings, "statistics" | "slowLog" | "tables">,
+): ServerSettings {
   const listener: ListenerSettings = {
     maxClients: options.maxClients,
     idleMs: 1000 * options.idleSeconds,
     keepAliveMs: 1000 * options.tcpKeepalive,
-    isProtected: options.isProtected ?? false,
+    isStandalone: options.isStandalone ?? false,
   };
   const outputLimits = { normal: options.outputLimits ?? DEFAULT_OUTPUT_LIMITS, pubsub: DEFAULT_PUBSUB_LIMITS };
-  const settings = { listener, outputLimits, statistics, slowLog };
-  statistics.setThreshold(
+  const settings = { listener, outputLimits, ...parts };
+  parts.tables.setProtected(options.isProtected ?? false);
+  parts.statistics.setThreshold(
     "slowLog",
     options.slowLogMicros < 0 ? Number.POSITIVE_INFINITY : options.slowLogMicros / 1000,
   );

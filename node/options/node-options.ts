@@ -90,7 +90,7 @@ export const nodeOptions = {
   protectedMode: {
     kind: "flag",
     default: true,
-    help: "a standalone node without a password accepts only local clients",
+    help: "accept only local clients for a table without a password, unless a cluster declares it open",
   },
   innerTlsDir: {
     kind: "text",

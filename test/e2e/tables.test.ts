@@ -16,7 +16,7 @@ spec:
 apiVersion: pika.io/v1alpha1
 kind: PikaTable
 metadata: {name: default}
-spec: {clusterRef: {name: tables}, slots: 4${defaultPassword === undefined ? "" : ", passwordSecretRef: {name: passwords, key: default}"}}
+spec: {clusterRef: {name: tables}, slots: 4${defaultPassword === undefined ? ", access: Open" : ", passwordSecretRef: {name: passwords, key: default}"}}
 ---
 apiVersion: pika.io/v1alpha1
 kind: PikaTable

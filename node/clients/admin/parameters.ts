@@ -5,6 +5,7 @@
 
 import type { Logger, LogSettings } from "../../base/log.ts";
 import type { Scripting } from "../../calls/scripts/scripting.ts";
+import type { Tables } from "../../calls/tables.ts";
 import { EVENTS_PARAMETER, parseEventClasses } from "../../meta/event-classes.ts";
 import type { LiveOption, NodeOptions } from "../../options/node-options.ts";
 import type { ClientMemory } from "../connection/client-memory.ts";
@@ -25,6 +26,7 @@ type ClassLimits = Readonly<Record<"normal" | "pubsub", OutputLimits>>;
 /** The state of the client server that CONFIG SET can change. */
 export interface ServerSettings {
   readonly listener: ListenerSettings;
+  readonly tables: Pick<Tables, "isProtected" | "setProtected">;
   outputLimits: ClassLimits;
   readonly statistics: Statistics;
   readonly slowLog: SlowLog;
@@ -138,7 +140,7 @@ export function listScriptParameters(scripting: Scripting, given: ScriptOptions 
 }
 
 function listOtherParameters(settings: ServerSettings, server: ServerFacts): readonly Parameter[] {
-  const { listener, slowLog, statistics } = settings;
+  const { tables, slowLog, statistics } = settings;
   const port = () => String(server.portOf());
   return [
     {
@@ -182,9 +184,9 @@ function listOtherParameters(settings: ServerSettings, server: ServerFacts): rea
     },
     {
       name: "protected-mode",
-      value: listener.isProtected ? "yes" : "no",
+      value: tables.isProtected ? "yes" : "no",
       kind: "yesno",
-      apply: (value) => (listener.isProtected = value === "yes"),
+      apply: (value) => tables.setProtected(value === "yes"),
     },
     {
       name: "maxmemory-clients",

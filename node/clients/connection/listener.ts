@@ -61,8 +61,8 @@ export interface ListenerSettings {
   maxClients: number;
   /** Connections that are idle for this long are closed. 0 disables the timeout. */
   idleMs: number;
-  /** Redis's protected mode: if true, only loopback connections are accepted while the table `default` has no password. */
-  isProtected: boolean;
+  /** In protected mode, a standalone node accepts only loopback connections while the table `default` has no password. */
+  readonly isStandalone: boolean;
   /** The TCP keepalive delay for new connections. 0 disables keepalive. */
   keepAliveMs: number;
 }
@@ -204,7 +204,8 @@ export class Listener implements Service {
    */
   #admit(socket: ClientSocket, hasPlace: boolean, certificateFault?: string): void {
     const { settings, services } = this.#deps;
-    if (settings.isProtected && services.tables.default.isOpen && !isLoopback(socket.remoteAddress)) {
+    const { tables } = services;
+    if (settings.isStandalone && tables.isProtected && tables.default.isOpen && !isLoopback(socket.remoteAddress)) {
       if (!this.#hasLoggedProtection) this.#deps.log.warn({ address: socket.remoteAddress }, PROTECTED_HINT);
       this.#hasLoggedProtection = true;
       this.#refuse(socket, PROTECTED_TEXT);

@@ -137,7 +137,7 @@ export function writeManifest(cluster: LocalClusterProcess, archive?: ArchiveLoc
   const documents = [
     document("PikaCluster", "bench", { nodes: { replicas: 1, config: { memoryBytes: "1Gi" } }, backup }),
     document("PikaTable", "default", table),
-    ...(clone === undefined ? [] : [document("PikaTable", "clone", { ...table, ...clone })]),
+    ...(clone === undefined ? [] : [document("PikaTable", "clone", { ...table, access: "Open", ...clone })]),
   ];
   return cluster.write("cluster.yaml", documents.join("\n---\n"));
 }

@@ -1,11 +1,13 @@
-/** Tests which clients may use a standalone node. Remote clients are simulated through this machine's non-loopback address. */
+/** Tests which clients may use a standalone node or a member. Remote clients are simulated through this machine's non-loopback address. */
 
 import { once } from "node:events";
 import { rm, writeFile } from "node:fs/promises";
 import { type AddressInfo, createServer } from "node:net";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
+import { sha256 } from "../../../node/base/auth/mac.ts";
 import { silentLogger } from "../../../node/base/log.ts";
+import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { RunningNode } from "../../../node/node.ts";
 import { PROGRAM_LAYOUT } from "../../kube/images/layout.ts";
 import { RespClient } from "../../support/clients/resp-client.ts";
@@ -24,6 +26,7 @@ import { makeFolder } from "../../support/temporary-folder.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const isRunnable = canConnectFromElsewhere();
+const TABLE = { slots: 4, replicas: 1 };
 
 let directory: string;
 let node: RunningNode | undefined;
@@ -136,20 +139,65 @@ test.runIf(isRunnable)("--password-file lets remote clients log in, and is reloa
   await expect(start({ passwordFile })).rejects.toThrow("is empty");
 });
 
-test.runIf(isRunnable)("a cluster member accepts remote clients, because protected mode is off", async () => {
+/** Starts a manager with the table `default`, which has neither a password nor `access`. Returns its client and a member's flags. */
+async function startCluster(featureLevel?: number) {
   const play = new Playground();
+  onTestFinished(() => play.stop());
   const { manager } = await play.manager(await play.embedded());
   await waitForLeader([manager]);
   const client = play.client([manager]);
-  await client.putCluster(putClusterRequest(1));
-  await client.putTable("default", putTableRequest({ slots: 4, replicas: 1 }));
+  const cluster = putClusterRequest(1);
+  await client.putCluster({ ...cluster, spec: { ...cluster.spec, featureLevel } });
+  await client.putTable("default", putTableRequest(TABLE));
   const secretFile = join(directory, "secret");
   await writeFile(secretFile, SECRET);
   const ports = { port: `${await freePort()}`, peerPort: `${await freePort()}` };
   const flags = { name: "demo-node-0", zone: "a", managers: manager.url, announceHost: "127.0.0.1", secretFile };
-  await start({ ...ports, ...flags });
-  expect(await ask(elsewhere, "SET a 1", "CONFIG GET protected-mode")).toMatch(/^\+OK\r\n.*\r\nno\r\n$/s);
-  await node?.stop();
-  await expect(start({ ...ports, ...flags, passwordFile: secretFile })).rejects.toThrow("without --managers");
-  await play.stop();
-});
+  return { client, flags: { ...ports, ...flags } };
+}
+
+test.runIf(isRunnable)(
+  "a cluster member refuses remote clients of a table until it has a password or is declared open",
+  async () => {
+    const { client, flags } = await startCluster();
+    await start(flags);
+    const denied = /^-DENIED table 'default' has no password.*access: Open/;
+    expect(await ask(elsewhere, "SET a 1")).toMatch(denied);
+    expect(await ask("127.0.0.1", "SET a 1", "CONFIG SET protected-mode no")).toBe("+OK\r\n+OK\r\n");
+    expect(await ask(elsewhere, "EXISTS a")).toBe(":1\r\n");
+    expect(await ask("127.0.0.1", "CONFIG SET protected-mode yes")).toBe("+OK\r\n");
+    expect(await ask(elsewhere, "EXISTS a")).toMatch(denied);
+
+    await client.putTable("default", putTableRequest({ ...TABLE, passwordHashes: [sha256("pw")] }));
+    await expect.poll(() => ask(elsewhere, "AUTH pw", "EXISTS a")).toBe("+OK\r\n:1\r\n");
+    await client.putTable("default", putTableRequest({ ...TABLE, access: "Open" }));
+    await expect.poll(() => ask(elsewhere, "EXISTS a")).toBe(":1\r\n");
+    await node?.stop();
+    await expect(start({ ...flags, passwordFile: flags.secretFile })).rejects.toThrow("without --managers");
+  },
+);
+
+test.runIf(isRunnable)(
+  "a cluster member without protected mode, like the operator's, accepts remote clients",
+  async () => {
+    const { flags } = await startCluster();
+    await start({ ...flags, protectedMode: "false" });
+    expect(await ask(elsewhere, "SET a 1", "CONFIG GET protected-mode")).toMatch(/^\+OK\r\n.*\r\nno\r\n$/s);
+  },
+);
+
+test.runIf(isRunnable)(
+  "at the previous level a member accepts remote clients, and the status names the table that they would lose",
+  async () => {
+    const { client, flags } = await startCluster(MIN_FEATURE_LEVEL);
+    await start(flags);
+    expect(await ask(elsewhere, "SET a 1")).toBe("+OK\r\n");
+    const listNamed = async () =>
+      (await client.status()).findings.flatMap(({ reason, tables }) => (reason === "AccessUndeclared" ? tables : []));
+    await expect.poll(listNamed).toEqual(["default"]);
+    await node?.stop();
+    await start({ ...flags, host: "127.0.0.1" });
+    await expect.poll(() => client.status()).toMatchObject({ isReady: true });
+    expect(await listNamed()).toEqual([]);
+  },
+);

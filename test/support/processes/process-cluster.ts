@@ -284,8 +284,10 @@ export class ProcessCluster {
     await this.ask((client) => client.putCluster(request));
   }
 
+  /** Declares the table open unless `spec` has a password, because the clients of emulated machines are remote. */
   async putTable(name: string, spec: Partial<TableSpec>): Promise<void> {
-    const request = { ...putTableRequest(spec), generation: ++this.#generation };
+    const access = spec.passwordHashes?.length ? undefined : "Open";
+    const request = { ...putTableRequest({ access, ...spec }), generation: ++this.#generation };
     await this.ask((client) => client.putTable(name, request));
   }
 
