@@ -141,6 +141,10 @@ describe.runIf(hasHelm())("the chart for a cluster", () => {
     ]);
   });
 
+  test("renders an upgrade without a cluster to look up, as GitOps tools do", () => {
+    expect(readObjects(helm(["template", "demo", CLUSTER_CHART, "-n", "shop", "--is-upgrade"]))).toEqual(render({}));
+  });
+
   test("has a `helm test` hook that passes only with the right password and certificates", async () => {
     const directory = makeFolder();
     const write = (files: Readonly<Record<string, string>>): void => {

@@ -5,6 +5,7 @@
  */
 
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { sha256 } from "../../../node/base/auth/mac.ts";
 import { customResourceDefinitions } from "../../../operator/api/v1alpha1/custom-resources.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import { ControlPlane } from "../control-plane/control-plane.ts";
@@ -122,7 +123,7 @@ describe.runIf(hasOwnControlPlane("an operator with newer definitions"))("an ope
     await place.edit("pikatables", "default", { spec: { passwordSecretRef: { name: "new", key: "k" } } });
     const hashes = () =>
       [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])][0]?.passwordHashes;
-    await waitFor(() => hashes()?.length === 1, { timeoutMs: 30_000, what: "the password" });
+    await waitFor(() => hashes()?.join() === sha256("p"), { timeoutMs: 30_000, what: "the password" });
     await place.edit("pikatables", "default", { spec: { later: null } });
     await place.ready("pikatables", "default");
     const auto = { clusterRef: { name: "demo" }, slots: 4, clientRouting: "Auto" };

@@ -7,6 +7,7 @@ import type { Secret } from "../../../operator/kube/secret-reader.ts";
 import { listOwnSecrets } from "../../../operator/resources/child-names.ts";
 import { hasHelm } from "../../chart/helm.ts";
 import { base64 } from "../../support/operator/cluster-observations.ts";
+import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
 import { useGround } from "../ground/ground-hooks.ts";
 import { pikaCluster, pikaTable, SMALL, secretWith } from "../ground/manifests.ts";
@@ -22,10 +23,12 @@ const orders = (name: string, spec: object = {}) => pikaTable(name, { tableName:
 
 function inspect(place: OperatorPlace) {
   const secret = async (name: string) =>
-    (await place.list<Secret>("v1", "secrets")).find(({ metadata }) => metadata.name === name);
+    (await place.list<KubeObject & Pick<Secret, "data">>("v1", "secrets")).find(
+      ({ metadata }) => metadata.name === name,
+    );
   return {
     secret,
-    password: (name: string) => secret(name).then((found) => found && textsOf(found).password),
+    password: (name: string) => secret(name).then((found) => found && textsOf(found as Secret).password),
     /** The hashes that the node has for the table `orders`. */
     hashes: () =>
       [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])].find(({ name }) => name === "orders")
@@ -80,12 +83,12 @@ describe.runIf(hasControlPlane() && hasHelm())("a table's password", { timeout: 
 
     // The Secret follows the cluster's claims, even when no PikaTable declares its table.
     await remove("empty");
-    const owners = async () => ((await secret(GENERATED))?.metadata.ownerReferences ?? []).map(({ kind }) => kind);
-    expect(await owners()).toEqual([]);
+    const owners = async () => ((await secret(GENERATED))?.metadata.ownerReferences ?? []).length;
+    expect(await owners()).toBe(0);
     await place.edit("pikaclusters", "demo", { spec: { deletionPolicy: "Delete" } });
-    await expect.poll(owners, POLL).toEqual(["PikaCluster"]);
+    await expect.poll(owners, POLL).toBe(1);
     await place.edit("pikaclusters", "demo", { spec: { deletionPolicy: "Retain" } });
-    await expect.poll(owners, POLL).toEqual([]);
+    await expect.poll(owners, POLL).toBe(0);
     await untilRest(operator);
   });
 

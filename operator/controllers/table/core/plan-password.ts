@@ -13,8 +13,7 @@ import { hasHeardNodes } from "../../../api/v1alpha1/table/eviction-guard.ts";
 import { generatedPasswordRef } from "../../../api/v1alpha1/table/password-ref.ts";
 import type { Secret } from "../../../kube/secret-reader.ts";
 import { CLUSTER_ID, GENERATED_FOR } from "../../../resources/child-names.ts";
-import { CONFLICT_RETRY_MS } from "../../child-applier.ts";
-import { type Blocker, retry } from "../../core/task.ts";
+import { BLOCKED_RETRY_MS, type Blocker, retry } from "../../core/task.ts";
 import { findConflict } from "./successor.ts";
 import {
   awaitsPromotion,
@@ -73,24 +72,26 @@ export function planPassword(
 }
 
 function planNewPassword(observation: TableObservation, secret: Secret | undefined, isFilled: boolean): PasswordStep {
-  const { live, cluster, manager } = observation;
-  if (!secret) return { kind: "Write", isRenewed: true };
+  const { live, cluster } = observation;
+  if (!secret) return planRenewal(observation);
   const { name, annotations = {}, deletionTimestamp } = secret.metadata;
   if (deletionTimestamp !== undefined)
     return { kind: "Wait", blocker: retry("Terminating", `Secret ${name} is being deleted`) };
   if (annotations[GENERATED_FOR] === undefined) {
     const message = `Secret ${name} was created by somebody else, and the table's generated password needs that name: delete it, or name it in spec.passwordSecretRef`;
-    return { kind: "Wait", blocker: retry("FieldConflict", message, CONFLICT_RETRY_MS) };
+    return { kind: "Wait", blocker: retry("FieldConflict", message, BLOCKED_RETRY_MS) };
   }
-  if (!isFilled) return { kind: "Write", isRenewed: true };
+  if (!isFilled) return planRenewal(observation);
   const isOfCluster = annotations[CLUSTER_ID] === cluster?.status?.clusterID;
   if (isOfCluster && (annotations[GENERATED_FOR] === live.metadata.uid || wasInUse(observation)))
     return { kind: "Use" };
-  if (isRestoredInPlace(observation)) return { kind: "Write", isRenewed: false };
-  // Managers with restored metadata can lack a table until the nodes report it, and that table still needs its password.
+  return isRestoredInPlace(observation) ? { kind: "Write", isRenewed: false } : planRenewal(observation);
+}
+
+/** Managers with restored metadata can lack a table until the nodes report it, and a new password would lock out its clients. */
+function planRenewal({ manager }: TableObservation): PasswordStep {
   if (manager.kind === "Leads" && hasHeardNodes(manager.status)) return { kind: "Write", isRenewed: true };
-  const message = `waiting for a node to report, before Secret ${name} gets a new password`;
-  return { kind: "Wait", blocker: retry("Applying", message) };
+  return { kind: "Wait", blocker: retry("Applying", "waiting for a node to report whether it has the table") };
 }
 
 function isRestoredInPlace({ live, spec }: TableObservation): boolean {

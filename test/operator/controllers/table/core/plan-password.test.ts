@@ -51,9 +51,10 @@ test.each<[string, object, TableScene, Parameters<typeof planPassword>[1], objec
   expect(planPassword(seeTable(spec, scene), secret, hashPassword)).toMatchObject(step);
 });
 
-test("a password is not replaced before the managers have heard a node, which may still have the table", () => {
+test("no password is generated before the managers have heard a node, which may still have the table", () => {
   const observation = withManagerStatus(seeTable({}), { isSettling: true });
-  expect(planPassword(observation, secretFor("earlier"), hashPassword).kind).toBe("Wait");
+  for (const secret of [undefined, secretFor("earlier")])
+    expect(planPassword(observation, secret, hashPassword).kind).toBe("Wait");
 });
 
 test("an existing open table gets neither a password nor a connection Secret", () => {
