@@ -42,7 +42,7 @@ export function readTarget(request: RestoreRequest): Address | undefined {
     certFile: request.targetCertFile,
     keyFile: request.targetKeyFile,
   });
-  if (address.database === undefined) return address;
+  if (address.database === undefined) return { ...address, table: request.targetTable };
   const remedy = "remove the number from the target's URL; --database N restores only one";
   throw new OperatingError("InvalidOption", `a restore writes all databases: ${remedy}`);
 }

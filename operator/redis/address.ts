@@ -35,6 +35,8 @@ export interface Address extends HostAndPort {
   readonly password: string;
   /** If set, this file is read at each login, and overrides `password`. */
   readonly passwordFile?: PasswordFile | undefined;
+  /** The table to enter after the login. Only the administrator needs it, because every other login belongs to one table. */
+  readonly table?: string | undefined;
   /** Undefined if the URL has no database number. */
   readonly database: number | undefined;
   /** If true, `ca` may contain the server's own certificate instead of a root CA (certificate pinning). */

@@ -85,6 +85,7 @@ async function logIn(connection: Connection, address: Address, node: ClusterNode
   if (user !== "") await demand(["AUTH", user, password], `the user '${user}'`);
   else if (password !== "") await demand(["AUTH", password], "the password");
   if (passwordFile !== undefined) passwordFile.hasWorked = true;
+  if (address.table !== undefined) await demand(["SELECT", address.table], `table ${address.table}`);
   if (database !== 0) await demand(["SELECT", database], `database ${database}`);
   if (node.id !== undefined && (await readNodeId(connection)) !== node.id) {
     throw interrupted(`${node.host}:${node.port} is not the node that the ${side} announces there`);

@@ -82,7 +82,7 @@ export function parseBackupName(text: string): string {
   );
 }
 
-function parseId(text: string): string {
+export function parseId(text: string): string {
   if (parseClusterId(text) !== undefined) return text;
   throw new InvalidArgumentError("expected 32 lower-case hex digits, as `pika backup list` prints them.");
 }

@@ -66,6 +66,8 @@ export interface RestoreRequest extends ArchiveLocation {
   readonly patience: number;
   /** The URL of the table to restore into. Undefined only in a dry run. */
   readonly targetUrl: string | undefined;
+  /** The table to enter after the login, if the URL's user is `admin`. */
+  readonly targetTable?: string | undefined;
   /** The value of PIKA_TARGET_PASSWORD. */
   readonly targetPassword: string | undefined;
   readonly targetPasswordFile: string;
@@ -110,18 +112,16 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
     )
     .argument("[target]", "redis[s]://[user[:password]@]host[:port]; optional with --dry-run")
     .requiredOption("--table <name>", "name of the table in the archive");
-  addMomentOptions(command)
-    .addOption(
-      new Option(
-        "--expiries <mode>",
-        "keep expiries as they are, shift them by the time since the moment, or drop them",
-      )
-        .choices(EXPIRY_MODES)
-        .default("keep"),
+  addRestoreOptions(command)
+    .option(
+      "--own-cluster-id <id>",
+      "the target's cluster; if the archive has its table of that name, a moment of another cluster is refused",
     )
-    .option("--dry-run", "print which moment would be restored, and write nothing", false)
-    .option("--once", "do nothing if a restore into the target has finished before", false);
-  addKeyOptions(command);
+    .addOption(
+      new Option("--once", "do nothing if a restore into the target has finished before")
+        .default(false)
+        .conflicts("acceptMissing"),
+    );
   addArchiveOptions(command)
     .option("--scratch-dir <dir>", "directory for temporary data (default: the system's)")
     .option(
@@ -129,11 +129,7 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
       "room that the directory may take, such as 20Gi (default: its free space)",
       parseRoom,
     )
-    .addOption(
-      new Option("--patience <seconds>", "how long to retry while the store or the target is down")
-        .argParser(parseSeconds)
-        .default(DEFAULT_PATIENCE_SECONDS),
-    )
+    .option("--target-table <name>", "the table to restore into, if the URL's user is admin", parseTableName)
     .option("--target-password-file <file>", "the target's password; or set PIKA_TARGET_PASSWORD")
     .option("--target-ca-file <file>", "CA certificates (PEM) for a rediss:// target, instead of the system's")
     .option(
@@ -147,8 +143,7 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
     .configureOutput({ outputError: (text, write) => write(text.replaceAll(/\/\/.*@/g, "//…@")) })
     .action(async (url: string | undefined, flags: RestoreFlags) => {
       if (url === undefined && !flags.dryRun) command.error("error: missing required argument 'target'");
-      if (flags.clock !== undefined && flags.time === undefined)
-        command.error("error: option '--clock' needs '--time'");
+      checkRestoreFlags(command, flags);
       await deps.runRestore({
         ...(await findArchive(flags.acceptMissing ? { url: "", ...flags } : flags, deps)),
         table: flags.table,
@@ -168,6 +163,7 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
         scratchBytes: flags.scratchSize,
         patience: flags.patience,
         targetUrl: url,
+        targetTable: flags.targetTable,
         targetPassword: deps.environment.PIKA_TARGET_PASSWORD,
         targetPasswordFile: flags.targetPasswordFile ?? "",
         targetCaFile: flags.targetCaFile ?? "",
@@ -176,6 +172,37 @@ export function addRestore(program: Command, deps: RestoreVerbDeps): void {
         targetKeyFile: flags.targetKeyFile,
       });
     });
+}
+
+/** Adds the options that `pika restore` and `kubectl pika restore` share. */
+export function addRestoreOptions(command: Command): Command {
+  addMomentOptions(command)
+    .addOption(
+      new Option(
+        "--expiries <mode>",
+        "keep expiries as they are, shift them by the time since the moment, or drop them",
+      )
+        .choices(EXPIRY_MODES)
+        .default("keep"),
+    )
+    .option("--dry-run", "print which moment would be restored, and write nothing", false);
+  addKeyOptions(command);
+  return command.addOption(
+    new Option("--patience <seconds>", "how long to retry while the store or the target is down")
+      .argParser(parseSeconds)
+      .default(DEFAULT_PATIENCE_SECONDS),
+  );
+}
+
+/** The values of the options that `addRestoreOptions` adds. */
+export type SharedRestoreFlags = Pick<RestoreRequest, "dryRun" | "patience"> &
+  Partial<
+    Pick<RestoreRequest, "time" | "clock" | "backup" | "expiries" | "match" | "database" | "replace" | "acceptMissing">
+  >;
+
+/** Ends the command with a usage error if the shared options contradict each other. */
+export function checkRestoreFlags(command: Command, flags: SharedRestoreFlags): void {
+  if (flags.clock !== undefined && flags.time === undefined) command.error("error: option '--clock' needs '--time'");
 }
 
 function addMomentOptions(command: Command): Command {
@@ -191,11 +218,7 @@ function addMomentOptions(command: Command): Command {
         "after a wrong clock: whether --time is the time of the table's log or of the store",
       ).choices(["table", "store"]),
     )
-    .option("--backup <name>", "named backup to restore", parseBackupName)
-    .option(
-      "--own-cluster-id <id>",
-      "the target's cluster; if the archive has its table of that name, a moment of another cluster is refused",
-    );
+    .option("--backup <name>", "named backup to restore", parseBackupName);
 }
 
 function addKeyOptions(command: Command): void {
@@ -207,7 +230,7 @@ function addKeyOptions(command: Command): void {
       new Option(
         "--accept-missing",
         "open a target whose restore has ended with refused keys, without those keys",
-      ).conflicts(["match", "database", "replace", "dryRun", "once"]),
+      ).conflicts(["match", "database", "replace", "dryRun"]),
     );
 }
 
@@ -225,12 +248,18 @@ function checkTime(text: string): string {
   return text;
 }
 
+/** A number must be refused, because SELECT would take it for a database of the table `default`. */
+function parseTableName(text: string): string {
+  if (/^[a-z][-a-z0-9]*$/.test(text)) return text;
+  throw new InvalidArgumentError("expected the name of a table, such as orders.");
+}
+
 function parseDatabase(text: string): number {
   if (/^\d{1,2}$/.test(text) && Number(text) < INTERNAL_DATABASE) return Number(text);
   throw new InvalidArgumentError(`expected a number from 0 to ${INTERNAL_DATABASE - 1}.`);
 }
 
-function parseRoom(text: string): number {
+export function parseRoom(text: string): number {
   const sizeBytes = parseSize(text);
   if (sizeBytes === undefined) throw new InvalidArgumentError("expected a size such as 500Mi or 20Gi.");
   return sizeBytes;
