@@ -20,7 +20,7 @@ export interface ClusterBlueprint {
   readonly isBootstrapped: boolean;
   /** Whether a user has asked the managers to rebuild their metadata from the nodes, because etcd has lost its data. */
   readonly isRebuilding?: boolean;
-  /** Whether a PikaTable is being restored, so that its Job must reach the client port. */
+  /** Whether a restore runs or is due, so that its Job must reach the client port. */
   readonly hasRestores?: boolean | undefined;
   /** Whether a PikaTable is a standby, so that its replicator must reach the managers and the peer port. */
   readonly hasStandbys?: boolean | undefined;

@@ -31,7 +31,7 @@ export type UserTemplate = PikaCluster["spec"]["nodes"]["podTemplate"];
 type Fields = Readonly<Record<string, unknown>>;
 
 /** The non-root user id that the images run as. Any other id works too. */
-const USER = 65_532;
+export const USER = 65_532;
 
 export interface PodParts {
   readonly role: Component;

@@ -10,6 +10,7 @@ import type { PodParts, PodPlace, UserTemplate } from "./pods.ts";
 
 export const SCRATCH_FOLDER = "/scratch";
 const DEFAULT_RESOURCES = { requests: { memory: "512Mi" } };
+const CREDENTIAL_VOLUMES = ["projected", "secret", "configMap", "csi"];
 const EPHEMERAL = "ephemeral-storage";
 /**
  * The default `ephemeral-storage` request of a restore or replicator pod.
@@ -29,15 +30,23 @@ export function tableTemplateOf(
   const { backup } = place.spec;
   const {
     sidecars: _sidecars,
-    volumes: _volumes,
-    volumeMounts: _mounts,
+    volumes,
+    volumeMounts,
     topologySpreadConstraints: _spread,
     ...inherited
   } = backupTemplateOf(place);
   const sharesVolume = location.volumeClaimName !== undefined && location.volumeClaimName === backup?.volumeClaimName;
+  const isOwnArchive = backup !== undefined && own.url === undefined;
+  // The archiver's mounts may hold its credentials, such as a projected token to which its variables refer.
+  // Other volumes are left out, because a claim may be usable by only one pod.
+  const isMountOf = (volume: { readonly name: string }) => volumeMounts?.some(({ name }) => name === volume.name);
+  const kept =
+    volumes?.filter((volume) => isMountOf(volume) && CREDENTIAL_VOLUMES.some((kind) => kind in volume)) ?? [];
+  const keptMounts = volumeMounts?.filter((mount) => kept.some(({ name }) => name === mount.name));
   return {
-    serviceAccountName: nameOf(place.name, backup && own.url === undefined ? "archiver" : "node"),
+    serviceAccountName: nameOf(place.name, isOwnArchive ? "archiver" : "node"),
     ...inherited,
+    ...(isOwnArchive && kept.length > 0 ? { volumes: kept, volumeMounts: keptMounts } : {}),
     resources: DEFAULT_RESOURCES,
     affinity: sharesVolume ? besideArchiver(place.name) : undefined,
     ...own.podTemplate,

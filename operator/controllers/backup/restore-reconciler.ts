@@ -3,7 +3,6 @@
  * A Job is never updated. If its inputs change, it is deleted, and a new Job resumes the restore.
  */
 
-import { X509Certificate } from "node:crypto";
 import { archiveOfRestore, findProxyVariables, type RestoreSpec } from "../../api/v1alpha1/backup.ts";
 import { specInForce } from "../../api/v1alpha1/cluster/stored-spec.ts";
 import { statusOf } from "../../kube/api-error.ts";
@@ -13,7 +12,7 @@ import { SECRETS } from "../../kube/secret-reader.ts";
 import { secretNames } from "../../resources/child-names.ts";
 import { inheritedOf } from "../../resources/inherited-metadata.ts";
 import { JOBS } from "../../resources/kinds.ts";
-import { restoreJob, restoreJobName, type TargetTls } from "../../resources/restore-job.ts";
+import { chooseTargetTls, restoreJob, restoreJobName, type TargetTls } from "../../resources/restore-job.ts";
 import { CONFLICT_RETRY_MS, refusalOf } from "../child-applier.ts";
 import { SUSPENDED } from "../core/conditions.ts";
 import { blockOnOldCluster, isTooOld } from "../core/old-version.ts";
@@ -158,24 +157,13 @@ class RestoreReconciler {
     return fault ? waitFor("SecretInvalid", `${field}: in Secret ${ref.name} ${fault}`) : undefined;
   }
 
-  /**
-   * Returns the Job's TLS settings, or undefined for plain TCP.
-   * If the cluster accepts both, TLS is chosen only if the Job is sure to be able to verify the nodes' certificate.
-   */
   async #readTls(): Promise<TargetTls | undefined> {
     const { spec, cluster } = this.#observation;
-    const { mode = "Disabled", host } = cluster?.status?.tls?.clients ?? {};
-    if (mode === "Disabled") return undefined;
+    const served = cluster?.status?.tls?.clients ?? { mode: "Disabled" };
+    if (served.mode === "Disabled") return undefined;
     const scope = { namespace: this.#namespace, name: secretNames.clients(spec.clusterRef.name) };
     const secret = await this.#deps.runtime.reader.read(scope, this.#call(SECRETS));
-    const { "ca.crt": ca, "tls.crt": chain } = secret ? textsOf(secret) : {};
-    const certificate = chain ? new X509Certificate(chain) : undefined;
-    const isSelfSigned = certificate !== undefined && certificate.issuer === certificate.subject;
-    const caKey = ca ? "ca.crt" : isSelfSigned ? "tls.crt" : undefined;
-    // Choose the server name that the restore pod checks the nodes' certificate against. `host` is undefined if the certificate
-    // covers only external names, and no name of the Service. Then use the certificate's first DNS name.
-    const serverName = host ?? /DNS:([-\w.*]+)/.exec(certificate?.subjectAltName ?? "")?.[1]?.replace("*", "restore");
-    return mode === "Required" || (caKey && serverName) ? { caKey, serverName } : undefined;
+    return chooseTargetTls(served, secret ? textsOf(secret) : {});
   }
 
   #job(): Job | undefined {
@@ -185,7 +173,8 @@ class RestoreReconciler {
   }
 
   #facts(): JobFacts {
-    return { job: this.#job(), pods: podsOfTable(this.#observation, this.#deps) };
+    const tableName = tableNameOf(this.#observation.live);
+    return { job: this.#job(), pods: podsOfTable(this.#observation, this.#deps), tableName };
   }
 
   #call(resource: Resource): ChildCall {

@@ -32,7 +32,7 @@ import type {
 } from "../core/cluster-observation.ts";
 import type { Caller, ManagerPoll, ManagerPoller } from "../manager-poller.ts";
 import type { ManagerConnections, ManagerPort } from "../manager-port.ts";
-import { isAuxiliaryPod, isReady, podsOf } from "../pods/core/node-sets.ts";
+import { isAuxiliaryPod, isManualRestore, isReady, podsOf } from "../pods/core/node-sets.ts";
 import type { MachineZoneReader } from "../pods/machine-zones.ts";
 import {
   awaitsPromotion,
@@ -177,7 +177,9 @@ export class ClusterObserver {
       pods: caches.pods.byIndex(BY_CLUSTER, key).filter((pod) => !isAuxiliaryPod(pod)),
       volumeTrial: this.#observeTrial(live),
       tableAccess: caches.tables.byIndex(BY_CLUSTER, key).map(tableAccessOf),
-      hasRestores: caches.tables.byIndex(BY_CLUSTER, key).some(awaitsRestore),
+      hasRestores:
+        caches.tables.byIndex(BY_CLUSTER, key).some(awaitsRestore) ||
+        caches.pods.byIndex(BY_CLUSTER, key).some(isManualRestore),
       hasStandbys: caches.tables.byIndex(BY_CLUSTER, key).some(awaitsPromotion),
       isNodeBudgetOpen: isOpen(budget, live),
       claims,

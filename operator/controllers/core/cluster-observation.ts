@@ -182,7 +182,7 @@ export interface ClusterObservation {
   readonly optOuts?: ReadonlySet<string> | undefined;
   /** What each of the cluster's PikaTables says about its password. */
   readonly tableAccess?: readonly TableAccess[];
-  /** Whether any of the cluster's PikaTables has an unfinished restore. */
+  /** Whether any of the cluster's PikaTables has an unfinished restore, or a `kubectl pika restore` runs. */
   readonly hasRestores?: boolean;
   /** Whether one of the cluster's PikaTables is a standby that has not been promoted. */
   readonly hasStandbys?: boolean;

@@ -174,6 +174,20 @@ test("a restore pod inherits backup.podTemplate, except for its sidecars and res
   expect(podOf(jobOf({}, { url: "s3://other" }))).toMatchObject({ serviceAccountName: "demo-nodes" });
 });
 
+test("a restore from the cluster's own archive gets the archiver's mounted credentials, but not its claims", () => {
+  const volumes = [
+    { name: "token", projected: { sources: [] } },
+    { name: "cache", persistentVolumeClaim: { claimName: "cache" } },
+    { name: "of-sidecar", secret: { secretName: "agent" } },
+  ];
+  const volumeMounts = ["token", "cache"].map((name) => ({ name, mountPath: `/${name}` }));
+  const backup = { url: S3.url, podTemplate: { volumes, volumeMounts } };
+  const namesOf = (restore: RestoreSpec) =>
+    JSON.stringify(jobOf({ backup }, restore)).match(/"(token|cache|of-sidecar)"/g);
+  expect(namesOf({})).toEqual(['"token"', '"token"']);
+  expect(namesOf({ url: "s3://other" })).toBeNull();
+});
+
 test("a restore Job is recreated if the credentials or the backup change, but not if `inheritedMetadata` changes", () => {
   const hashOf = (job: ChildIntent) => job.metadata.annotations?.[INPUT_HASH];
   const first = hashOf(jobOf({ backup: S3 }, {}));

@@ -6,6 +6,7 @@
 import type { V1Job } from "@kubernetes/client-node";
 import type { RestoreStatus } from "../../../../node/meta/api/backup-api.ts";
 import type { KubeObject, Wire } from "../../../kube/core/api-object.ts";
+import { CLUSTER_LABEL } from "../../../resources/child-names.ts";
 import type { Pod } from "../../core/cluster-observation.ts";
 import { type Blocker, fail, retry } from "../../core/task.ts";
 import { diagnosePod, findUnreachable, lastLineOf, MISSING_MS } from "../../pods/core/diagnose-pods.ts";
@@ -17,6 +18,8 @@ export interface JobFacts {
   readonly job: Job | undefined;
   /** The restore's pods, including terminated pods and pods of an earlier Job. */
   readonly pods: readonly Pod[];
+  /** The name of the table in its cluster, for the commands that messages suggest. */
+  readonly tableName?: string;
 }
 
 export const RESTORING = "Restoring";
@@ -43,7 +46,16 @@ function running(message: string): Blocker {
   return retry(RESTORING, message, PROGRESS_POLL_MS);
 }
 
-export function judgeRestore(reported: RestoreStatus | undefined, { job, pods }: JobFacts, nowMs: number): Blocker {
+/** Returns what to do on Kubernetes about a problem whose own message gives the advice for `pika restore`. */
+function findRemedy(reason: string | undefined, { metadata }: Job, tableName: string | undefined): string | undefined {
+  if (reason === "ScratchFull") return SCRATCH_REMEDY;
+  if (reason !== "KeyRefused" || tableName === undefined) return undefined;
+  const place = `-n ${metadata.namespace} --cluster ${metadata.labels?.[CLUSTER_LABEL]}`;
+  return `\`kubectl pika restore ${tableName} --accept-missing ${place}\` opens the table`;
+}
+
+export function judgeRestore(reported: RestoreStatus | undefined, facts: JobFacts, nowMs: number): Blocker {
+  const { job, pods, tableName } = facts;
   if (!job) {
     const earlier = pods.find((pod) => !hasEnded(pod));
     return running(earlier ? `waiting for the earlier pod ${earlier.metadata.name} to stop` : "creating the Job");
@@ -71,7 +83,8 @@ export function judgeRestore(reported: RestoreStatus | undefined, { job, pods }:
   const mayReport = state?.running !== undefined || own.some((one) => one !== pod && !hasEnded(one));
   const hasResumed = mayReport && reportedMs > Date.parse(ended?.finishedAt ?? "") + 1000;
   const failure = pod && ended && ended.exitCode !== 0 && !hasResumed ? describeEnd(pod, ended.message) : undefined;
-  const remedy = problem?.reason === "ScratchFull" ? `; on Kubernetes, ${SCRATCH_REMEDY}` : "";
+  const advice = findRemedy(problem?.reason, job, tableName);
+  const remedy = advice === undefined ? "" : `; on Kubernetes, ${advice}`;
   const cause = problem ? `${problem.message}${remedy}` : (failure ?? (isWorking ? undefined : findOverflow(own)));
   if (cause !== undefined) {
     const message = `Job ${name} failed and is retried: ${cause}`;

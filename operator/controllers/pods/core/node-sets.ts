@@ -10,6 +10,7 @@ import {
   RESTARTS_SINCE,
   REVISION_LABEL,
   type Role,
+  TABLE_LABEL,
 } from "../../../resources/child-names.ts";
 import type { NodeSpread } from "../../../resources/node-spread.ts";
 import type { SetChoice } from "../../../resources/stateful-sets.ts";
@@ -33,6 +34,12 @@ export function podsOf(observation: Pick<ClusterObservation, "pods">, role: Comp
 /** Whether the pod belongs to a Job or a Deployment. */
 export function isAuxiliaryPod({ metadata }: Pod): boolean {
   return ["archiver", "restore", "replicator", "volume-trial"].includes(metadata.labels?.[COMPONENT_LABEL] ?? "");
+}
+
+/** Whether the pod runs a `kubectl pika restore`, or is about to. */
+export function isManualRestore({ metadata: { labels = {} }, status }: Pod): boolean {
+  const hasEnded = status?.phase === "Succeeded" || status?.phase === "Failed";
+  return labels[COMPONENT_LABEL] === "restore" && labels[TABLE_LABEL] === undefined && !hasEnded;
 }
 
 export function isReady(pod: Pod): boolean {

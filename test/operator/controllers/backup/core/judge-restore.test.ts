@@ -93,3 +93,11 @@ test("a new restore Job waits for the previous Job's terminating pod, unless tha
   const steps = [PREEMPTED, STUCK].map((pod) => planJob({ job: undefined, pods: [pod] }, JOB, NOW_MS));
   expect(steps).toEqual([undefined, "create"]);
 });
+
+test("a restore with refused keys names the command that opens its table", () => {
+  const job = { metadata: { ...JOB.metadata, namespace: "shop", labels: { "pika.io/cluster": "main" } } };
+  const facts = { job, pods: [crashing({ exitCode: 2 })], tableName: "orders" };
+  expect(judgeRestore(said(6, "KeyRefused"), facts, NOW_MS).message).toContain(
+    "`kubectl pika restore orders --accept-missing -n shop --cluster main`",
+  );
+});
