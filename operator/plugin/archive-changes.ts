@@ -35,6 +35,6 @@ export function addChangesInArchiver(
     const given = Object.entries({ table: flags.table, since, "cluster-id": flags.clusterId });
     const words = given.flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}=${value}`]));
     const all = ["changes", ...words, ...(flags.arguments ? ["--arguments"] : [])] as const;
-    deps.setExitCode(await runInArchiver(link, all, deps.stdio));
+    deps.setExitCode(await runInArchiver(link, all, deps));
   });
 }

@@ -19,6 +19,7 @@ export interface NamedObject {
     readonly name: string;
     readonly namespace: string;
     readonly uid?: string;
+    readonly generation?: number;
     readonly labels?: Texts;
     readonly annotations?: Texts;
     readonly deletionTimestamp?: string;
@@ -45,10 +46,16 @@ export interface ClusterObject extends NamedObject {
     readonly backup?: object;
   };
   readonly status?: {
+    readonly observedGeneration?: number;
+    readonly acceptedSpec?: string;
+    readonly clusterID?: string;
+    readonly images?: { readonly pika?: string };
     readonly featureLevel?: string;
     readonly managerLeader?: string;
     readonly conditions?: readonly Condition[];
-    readonly tls?: { readonly clients?: { readonly mode?: string; readonly requiresCertificate?: boolean } };
+    readonly tls?: {
+      readonly clients?: { readonly mode?: string; readonly host?: string; readonly requiresCertificate?: boolean };
+    };
   };
 }
 
@@ -65,7 +72,7 @@ export interface ContainerStatus {
   readonly state?: {
     readonly running?: object;
     readonly waiting?: { readonly reason?: string };
-    readonly terminated?: { readonly reason?: string };
+    readonly terminated?: { readonly reason?: string; readonly exitCode?: number };
   };
   readonly lastState?: { readonly terminated?: object };
 }
@@ -73,6 +80,7 @@ export interface ContainerStatus {
 export interface Pod extends NamedObject {
   readonly spec: {
     readonly nodeName?: string;
+    readonly securityContext?: { readonly runAsUser?: number; readonly runAsGroup?: number; readonly fsGroup?: number };
     readonly containers: readonly {
       readonly name: string;
       readonly image?: string;
@@ -81,6 +89,9 @@ export interface Pod extends NamedObject {
   };
   readonly status?: {
     readonly phase?: string;
+    /** Why the kubelet ended or refused the pod, such as `Evicted`. */
+    readonly reason?: string;
+    readonly message?: string;
     readonly podIP?: string;
     readonly conditions?: readonly Condition[];
     readonly containerStatuses?: readonly ContainerStatus[];

@@ -48,5 +48,5 @@ export async function deleteBackup(
     ...(clusterId === ownId ? [] : [`--cluster-id=${clusterId}`]),
     ...(wasRequested ? ["--ignore-missing"] : []),
   ];
-  return await runInArchiver(link, ["backup", "delete", name, ...flags], deps.stdio);
+  return await runInArchiver(link, ["backup", "delete", name, ...flags], deps);
 }

@@ -6,6 +6,8 @@ const FORBIDDEN =
   /(?:"([^"]+)" is forbidden: )?User "([^"]*)" cannot (\w+) resource "([^"]+)" in API group "([^"]*)"(?: in the namespace "([^"]+)")?/;
 const MAX_SHOWN_LINES = 3;
 
+export const RIGHTS_MANUAL = "docs/operations/kubectl-plugin.md#rights";
+
 /**
  * Returns an error with the code `Forbidden`, `NotFound`, `AlreadyExists` or `KubectlFailed`.
  * @param verb the kubectl verb that failed.
@@ -15,7 +17,7 @@ export function readFailure(verb: string, stderr: string): OperatingError {
   if (user !== undefined) {
     const what = `${action} ${resource}${group ? ` (API group ${group})` : ""}${name ? ` "${name}"` : ""}`;
     const where = namespace ? `in namespace ${namespace}` : "in all namespaces";
-    const text = `missing right: ${what} ${where}, for user ${user}; see docs/operations/kubectl-plugin.md#rights`;
+    const text = `missing right: ${what} ${where}, for user ${user}; see ${RIGHTS_MANUAL}`;
     return new OperatingError("Forbidden", text);
   }
   // Skip kubectl's own log lines, such as `E1227 09:30:00.123456 …`, which repeat the final message.

@@ -53,12 +53,19 @@ const MAX_OUTPUT_BYTES = 256 * 1024 * 1024;
 export class Kubectl {
   scope: KubeScope;
   readonly #deps: KubectlDeps;
-  readonly #children = new Set<ChildProcess>();
+  #children = new Set<ChildProcess>();
   #isClosed = false;
 
   constructor(scope: KubeScope, deps: KubectlDeps) {
     this.scope = scope;
     this.#deps = deps;
+  }
+
+  /** Returns a Kubectl that still works after Ctrl-C, for cleaning up. `close` of this one kills its processes too. */
+  withoutSignal(): Kubectl {
+    const other = new Kubectl(this.scope, { ...this.#deps, signal: new AbortController().signal });
+    other.#children = this.#children;
+    return other;
   }
 
   start([verb = "", ...args]: readonly string[], options: CallOptions = {}): RunningKubectl {

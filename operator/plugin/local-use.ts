@@ -21,7 +21,7 @@ export function isLocalUse(
   if (path.length === 0) return false;
   if (path.join() !== onKubernetes.path.join() || LOCAL_FLAGS.some((flag) => values.has(flag))) return true;
   const [verb] = path;
-  const url = verb === "import" ? operands[1] : verb === "export" ? operands[0] : undefined;
+  const url = verb === "import" ? operands[1] : verb === "export" || verb === "restore" ? operands[0] : undefined;
   if (url?.includes("://")) return true;
   if (verb === "compare") return operands.length === 2 && operands.every((word) => word.includes("://"));
   return verb === "lost-writes" && operands.some((word) => /[/.]/.test(word) || existsSync(word));
@@ -32,7 +32,6 @@ const ON_KUBERNETES: Readonly<Record<string, string>> = {
   up: "apply the manifests with `kubectl apply`",
   apply: "use `kubectl apply`",
   down: "set spec.suspend of the PikaCluster",
-  restore: "create a PikaTable with spec.restore",
 };
 
 /**

@@ -19,6 +19,7 @@ import { deleteBackup } from "./delete-backup.ts";
 import type { KubernetesFinder } from "./kubernetes-finder.ts";
 import { runInArchiver, runLostWrites } from "./pod-verbs.ts";
 import { runRestart } from "./restart.ts";
+import { addRestoreInJob } from "./restore-command.ts";
 
 export type PluginDeps = InspectionDeps & ImportVerbDeps & ExportVerbDeps & CompareVerbDeps;
 
@@ -27,8 +28,8 @@ export const PLUGIN_NAME = "kubectl pika";
 const HOUR_MS = 3_600_000;
 
 const MORE_HELP = `
-With --data-dir, --manager or a URL instead of a table, a command runs as in pika, without Kubernetes.
-So do the commands that only pika has, such as up and restore.`;
+With --data-dir, --manager, --url or a URL instead of a table, a command runs as in pika, without Kubernetes.
+So do the commands that only pika has, such as up.`;
 
 export function createPluginProgram(finder: KubernetesFinder, deps: PluginDeps): Command {
   const program = new Command(PLUGIN_NAME)
@@ -50,6 +51,7 @@ export function createPluginProgram(finder: KubernetesFinder, deps: PluginDeps):
   addRestart(program, finder, deps);
   addLostWrites(program, finder, deps);
   addBackup(program, finder, deps);
+  addRestoreInJob(program, finder, deps);
   addImport(program, deps, createTableEnd(finder));
   addExport(program, deps, createTableEnd(finder));
   addCompare(program, deps, createTableEnd(finder));
@@ -144,7 +146,7 @@ function addBackup(program: Command, finder: KubernetesFinder, deps: PluginDeps)
       const given = Object.entries({ table: flags.table, "cluster-id": flags.clusterId, output: flags.output });
       const words = given.flatMap(([flag, value]) => (value === undefined ? [] : [`--${flag}=${value}`]));
       const { link } = await finder.find(undefined, command);
-      deps.setExitCode(await runInArchiver(link, ["backup", verb, ...words], deps.stdio));
+      deps.setExitCode(await runInArchiver(link, ["backup", verb, ...words], deps));
     });
   }
   addHistoryInArchiver(group, finder, deps);

@@ -104,11 +104,12 @@ const MANAGER_FLAGS: Readonly<Record<string, string>> = {
 /**
  * Runs `pika` in the archiver's pod, which has access to the archive. Returns the exit code.
  * @param words the arguments after `pika`.
+ * @param deps.onLine is called with each line of the standard output.
  */
 export async function runInArchiver(
   link: ClusterLink,
   words: readonly ["backup" | "changes", ...string[]],
-  stdio: Stdio,
+  { stdio, onLine }: { readonly stdio: Stdio; readonly onLine?: (line: string) => void },
 ): Promise<number> {
   link.refuseOldCluster();
   const elsewhere = "to read an archive from this machine, pass --url";
@@ -129,7 +130,11 @@ export async function runInArchiver(
   // The managers cannot release another cluster's backup.
   const isOwnDeletion = words[1] === "delete" && !words.some((word) => word.startsWith("--cluster-id="));
   const args = [...words, ...location, ...(words[1] === "verify" || isOwnDeletion ? managers : [])];
-  const { exitCode, stderr } = await runInPod(link, pod, { args, onLine: (line) => line, stdio });
+  const pass = (line: string): string => {
+    onLine?.(line);
+    return line;
+  };
+  const { exitCode, stderr } = await runInPod(link, pod, { args, onLine: pass, stdio });
   stdio.stderr.write(stderr);
   return exitCode;
 }

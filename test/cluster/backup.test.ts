@@ -4,6 +4,8 @@
  * `make test-long PART=kube-backup` runs this file.
  */
 
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { parse } from "yaml";
 import { hasCluster } from "../kube/cluster/needs.ts";
@@ -148,6 +150,53 @@ describe.runIf(hasCluster("backup on a whole Kubernetes") && hasS3Server())(
       expect(code, stderr).toBe(0);
       expect(stdout).toMatch(/restored 1 key: "account:0"\nkept 1 key/);
       expect(await client.redis(...login, "get", "account:0")).toBe(balance);
+    });
+
+    test("gets its keys back after a FLUSHALL from `kubectl pika restore`, under production settings", async () => {
+      const place = await new StageNamespace(stage, "production").create();
+      const plugin = new KubectlPlugin(stage.kubeconfig);
+      onTestFinished(() => plugin.close());
+      const ca = await TestCa.create("production");
+      const served = await ca.issue("main", {
+        names: [`main.${place.name}.svc`, `main.${place.name}.svc.cluster.local`],
+      });
+      const own = await ca.issue("on-call");
+      writeFileSync(join(plugin.directory, "own.pem"), `${own.cert}\n${own.key}`);
+      const clientCertificates = { caSecretRef: { name: "certificate", key: "ca.crt" } };
+      const tls = { mode: "Required", secretRef: { name: "certificate" }, clientCertificates };
+      await place.apply(
+        secret("s3", s3.env),
+        secret("certificate", { "ca.crt": ca.ca, "tls.crt": served.cert, "tls.key": served.key }),
+        secret("on-call", { "tls.crt": own.cert, "tls.key": own.key }),
+        cluster({ tls, backup: { ...archive, url: s3.location("production").url } }),
+        // The operator generates this table's password.
+        table("orders", { slots: 4, passwordSecretRef: undefined }),
+      );
+      await place.ready("main", ["orders"]);
+      const pika = async (line: string, input = "") => {
+        const result = await plugin.run(["-n", place.name, ...line.split(" ")], input);
+        expect(result, result.stderr).toMatchObject({ code: 0 });
+        return result;
+      };
+      const redis = async (commands: string) =>
+        (await pika("cli orders --cert-file own.pem --key-file own.pem", commands)).stdout;
+      await pika("backup create first --wait");
+      await redis("mset cart:{42}:a old cart:{42}:b old other old\n");
+      await redis("flushall\nset cart:{42}:b new\n");
+      await pika("backup create second --wait");
+
+      const advised = /kubectl pika restore .*/.exec((await pika("backup history --table orders")).stderr)?.[0] ?? "";
+      const time = /--time (\S+)/.exec(advised)?.[1] ?? "";
+      const documented = readBlock("restore.md", "kubectl pika restore orders", { "10m ago": time }).trim();
+      expect(await plugin.paste(`${documented} --cert-secret on-call`, place.name)).toMatch(
+        /restored 1 key: .*\nkept 1 key/,
+      );
+      expect(await plugin.paste(`${advised} --cert-secret on-call`)).toContain('restored 1 key: "other"');
+      expect(await redis("mget cart:{42}:a cart:{42}:b other\n")).toBe("old\nnew\nold\n");
+      expect(
+        await place.kubectl(["get", "jobs", "-l", "app.kubernetes.io/component=restore", "-o", "name"]),
+      ).not.toContain("job");
+      await place.end();
     });
 
     test("has every acknowledged write in its archive if the cluster is suspended or its namespace is deleted under load", async () => {

@@ -73,6 +73,9 @@ function redactField(name: string, value: unknown, owner: Fields): unknown {
   if ((name === "env" || name === "httpHeaders") && Array.isArray(value))
     return value.map((item) => redactData(isFields(item) && "value" in item ? { ...item, value: REDACTED } : item));
   if ((name === "args" || name === "command") && !OWN_CONTAINERS.includes(owner.name)) return REDACTED;
+  // The patterns of `kubectl pika restore` may be names of keys.
+  if (name === "args" && Array.isArray(value))
+    return value.map((word) => (String(word).startsWith("--match=") ? `--match=${REDACTED}` : redactData(word)));
   // Redact a container's termination message entirely. Selective redaction would be unreliable, because the message may be cut in
   // mid-line, or come from a sidecar with an unknown log format.
   if (name === "message" && "exitCode" in owner) return REDACTED;

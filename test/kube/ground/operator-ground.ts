@@ -256,7 +256,7 @@ export class OperatorPlace {
   readonly kubelet: FakeKubelet;
   /** Checks every status that the namespace's operators write. */
   readonly judge = new StatusJudge();
-  readonly #kubeconfig: string;
+  readonly kubeconfig: string;
   readonly #operators: RunningOperator[] = [];
   #volumes: FakeVolumes | undefined;
   #isEnded = false;
@@ -264,7 +264,7 @@ export class OperatorPlace {
   constructor(api: KubeApi, namespace: string, kubeconfig: string) {
     this.api = api;
     this.namespace = namespace;
-    this.#kubeconfig = kubeconfig;
+    this.kubeconfig = kubeconfig;
     this.kubelet = new FakeKubelet(api, namespace);
   }
 
@@ -326,7 +326,7 @@ export class OperatorPlace {
   }
 
   administrator(): Credentials {
-    return new KubeconfigCredentials({ file: this.#kubeconfig, context: "" });
+    return new KubeconfigCredentials({ file: this.kubeconfig, context: "" });
   }
 
   /** Connects to the fake kubelet's manager for a cluster. The cluster's name is taken from the first in-cluster URL. */

@@ -3,12 +3,13 @@
  * reports that the archiver and a restore Job would send. `make test-long PART=kube-backup` runs the real programs.
  */
 
-import { afterEach, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, onTestFinished, test } from "vitest";
 import { type BackupReport, type RestoreStep, restoreStepReplySchema } from "../../../node/meta/api/backup-api.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { Transport } from "../../../operator/kube/transport.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
 import { hasHelm } from "../../chart/helm.ts";
+import { KubectlPlugin } from "../../support/operator/kubectl-plugin.ts";
 import { waitFor } from "../../support/wait-for.ts";
 import type { KubeObject } from "../control-plane/kube-api.ts";
 import { hasControlPlane } from "../control-plane/shared-control-plane.ts";
@@ -234,6 +235,33 @@ describe.runIf(hasControlPlane() && hasHelm())("backup and restore", { timeout: 
     await place.ready("pikatables", "orders");
     await expect.poll(policy, { timeout: 60_000 }).not.toContain('"restore"');
     expect(next.writes().filter((write) => write.includes("/jobs/"))).toEqual([]);
+  });
+
+  test("`kubectl pika restore` gets a pod that the NetworkPolicy admits, and Ctrl-C or an expired lease ends it", async () => {
+    const place = await restrictedPlace();
+    await place.operator();
+    await place.apply([cluster({ backup: ARCHIVE, networkPolicy: { clients: [] } }), credentials("key"), table()]);
+    await place.ready("pikatables", "orders");
+    const plugin = new KubectlPlugin(place.kubeconfig);
+    onTestFinished(() => plugin.close());
+    const policy = async () =>
+      JSON.stringify(await place.api.get(place.path("networking.k8s.io/v1", "networkpolicies", "demo-nodes")));
+    expect(await policy()).not.toContain('"restore"');
+    const start = () => plugin.start(["pika", "restore", "orders", "--match", "cart:*", "-n", place.namespace], "");
+    const running = start();
+    const ended = running.ended.then(({ stderr }) => Promise.reject(new Error(stderr)));
+    const pod = await Promise.race([nextPod(place, "restore"), ended]);
+    await expect.poll(policy, { timeout: 60_000 }).toContain('"restore"');
+    expect(JSON.stringify(await place.api.get(place.path("v1", "pods", pod)))).toContain('"--match=cart:*"');
+    expect(await running.interrupt()).toMatchObject({ code: 130, stderr: "" });
+    expect(await place.list("batch/v1", "jobs")).toEqual([]);
+    expect((await place.list("v1", "pods")).map(({ metadata }) => metadata.name)).not.toContain(pod);
+    await expect.poll(policy, { timeout: 60_000 }).not.toContain('"restore"');
+
+    const second = start();
+    const job = (await nextPod(place, "restore")).replace(/-\w+$/, "");
+    await place.api.patch(place.path("batch/v1", "jobs", job), { spec: { activeDeadlineSeconds: 1 } });
+    expect(await second.ended).toMatchObject({ code: 1, stderr: expect.stringContaining("did not reach Kubernetes") });
   });
 
   test("a table that is restored in place with the documented steps keeps its Secrets, users and quota", async () => {

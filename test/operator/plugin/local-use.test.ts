@@ -20,6 +20,9 @@ test.each([
   ["lost-writes data/lost-writes", true],
   ["import --target-ca-file ca redis://a redis://b", true],
   ["export redis://a f.rdb", true],
+  ["restore --table t --match k redis://t@a", true],
+  ["restore --table t --url s3://b --dry-run", true],
+  ["restore orders --match http://*", false],
   ["compare redis://a redis://b", true],
   ["compare redis://a orders", false],
   ["changes --table t --url s3://b --follow", true],
@@ -40,7 +43,7 @@ test.each([
 });
 
 test.each([
-  ["restore --table t -n shop", /^restore does not use Kubernetes, so leave out --namespace; .*spec\.restore$/],
+  ["restore orders --url s3://b -n shop", /leave out either --url or --namespace$/],
   ["--context c apply -f x.yaml", /^apply does not use Kubernetes, so leave out --context; .*kubectl apply/],
   ["-n shop backup run", /^backup run does not use Kubernetes/],
   ["changes --url=s3://b -nshop", /leave out either --url or --namespace$/],
@@ -65,7 +68,7 @@ test("with -n, every pika subcommand either exists in the plugin or gets an expl
 });
 
 test.each([
-  ["re", "rebalance retire report restart :4"],
+  ["re", "rebalance retire report restart restore :4"],
   ["-n shop backup ", "create delete list verify history :4"],
   ["logs --level ", "debug info warn error :4"],
   ["logs --role=m", "manager :4"],

@@ -46,7 +46,7 @@ test.each([
       kubectl: { start },
     };
     const stdio = { stderr: new PassThrough() } as unknown as Stdio;
-    await runInArchiver(link as unknown as ClusterLink, ["backup", "delete", "x", ...flags], stdio);
+    await runInArchiver(link as unknown as ClusterLink, ["backup", "delete", "x", ...flags], { stdio });
     expect(command.split(" -- pika ")[1]).toBe(expected);
   },
 );

@@ -12,6 +12,7 @@ test.each<[string, unknown]>([
     "the password of a URL in a Pika container's arguments",
     { name: "restore", args: ["redis://orders:PLANTED@kept:6379"] },
   ],
+  ["the pattern of a restore", { name: "restore", args: ["--match=PLANTED", "--table", "kept"] }],
   ["the signature of a presigned URL", { endpoint: "https://kept/?X-Amz-Signature=PLANTED" }],
   [
     "the last-applied-configuration annotation",
