@@ -57,6 +57,7 @@ rbac:
   #          c-tls-node, c-tls-operator and, unless its TLS mode is Disabled, c-tls-clients. The certificate that the operator
   #          issues by default needs c-tls-ca and c-tls-generated. Add c-tls-issued for tls.certManager, each
   #          connectionSecret, and every Secret that a spec names. If one is not listed, the resource reports Forbidden with its name.
+  #          A table t with a generated password needs c.t.password and <PikaTable>-connection.
   #          Add c-read-only-token for viewerRoles. Without it, the cluster works and has no such token.
   # For a Secret of deliverTo that these rights do not cover, its team grants a Role (docs/operations/teams.md).
   secrets: watch

@@ -58,7 +58,7 @@ async function checkData({ plugin, place, pika }: Runner): Promise<void> {
   expect(await pika("cli orders --no-raw", script)).toBe("OK\n(nil)\n");
   await pika("export orders orders.rdb");
   expect(await pika("import orders.rdb default/1")).toContain("table default of demo");
-  expect(await place.redis("demo", "-n", "1", "get", KEY)).toBe(VALUE);
+  expect(await pika("cli default", `select 1\nget ${KEY}\n`)).toBe(`OK\n${VALUE}\n`);
   const [asAdmin, wrong] = await Promise.all([
     pika("cli orders --admin", `acl whoami\nget ${KEY}\n`),
     plugin.run(["-n", place.name, "cli", "--", "incr", "hello"]),

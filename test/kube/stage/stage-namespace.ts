@@ -136,7 +136,7 @@ export class StageNamespace {
 
   /** Waits until a cluster's Service answers: kube-proxy may learn of ready pods later than the operator. */
   async reachable(cluster: string): Promise<void> {
-    await this.wait(`the Service ${cluster}`, async () => (await this.redis(cluster, "ping")) === "PONG");
+    await this.wait(`the Service ${cluster}`, async () => /^(PONG|NOAUTH)/.test(await this.redis(cluster, "ping")));
   }
 
   async claims(): Promise<readonly StageClaim[]> {
