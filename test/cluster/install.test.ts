@@ -47,7 +47,10 @@ describe.runIf(hasAny)("installation on a full Kubernetes cluster", () => {
   let cluster: Cluster;
   const helm = (...args: readonly string[]): Promise<string> => stage.helm(args);
   const kubectl = (...args: readonly string[]): Promise<string> => place.kubectl(args);
-  const redis = (...args: readonly string[]): Promise<string> => place.redis("demo", ...args);
+  /** The generated password of the table `default`. */
+  let password: string;
+  const redis = (...args: readonly string[]): Promise<string> =>
+    place.redis("demo", "--no-auth-warning", "--pass", password, ...args);
   const holder = async (): Promise<string | undefined> => {
     const path = `/apis/coordination.k8s.io/v1/namespaces/${stage.namespaceOf(SYSTEM)}/leases`;
     const { items } = await stage.get<{ readonly items: readonly Lease[] }>(path);
@@ -90,9 +93,11 @@ describe.runIf(hasAny)("installation on a full Kubernetes cluster", () => {
     await kubectl("apply", "-f", join(EXAMPLES, "quickstart.yaml"));
     await place.ready("demo", ["default", "orders"]);
     await place.reachable("demo");
+    expect(await place.redis("demo", "set", "hello", "world")).toMatch(/^NOAUTH/);
+    password = atob(await kubectl("get", "secret", "default-connection", "-o=jsonpath={.data.password}"));
     expect(await redis("set", "hello", "world")).toBe("OK");
     expect(await redis("get", "hello")).toBe("world");
-    expect(await redis("--user", "orders", "--pass", "quick-start-only", "--no-auth-warning", "dbsize")).toBe("0");
+    expect(await redis("--user", "orders", "--pass", "quick-start-only", "dbsize")).toBe("0");
   });
 
   test.runIf(hasOwn)("the chart takes over from install.yaml without replacing pods or losing data", async () => {
