@@ -1,7 +1,8 @@
 /**
  * The test cluster's volume provisioner. It creates a local volume for each PVC on the node that the scheduler chose, expands the
- * volume on request, and deletes it with its PVC. There are two StorageClasses:
+ * volume on request, and deletes it with its PVC unless its reclaim policy is `Retain`. There are three StorageClasses:
  * - `disk`, the default, is a plain directory without a size limit.
+ * - `retained` is the same with the reclaim policy `Retain`.
  * - `sized` is a tmpfs of the requested size. It can fill up, and is expanded by a remount.
  */
 
@@ -11,15 +12,19 @@ import type { SealedTree } from "./sealed-tree.ts";
 const PROVISIONER = "pika.test/volumes";
 const NODE_CHOSEN = "volume.kubernetes.io/selected-node";
 
-export const STORAGE_CLASSES = ["disk", "sized"].map((name) => ({
+export const STORAGE_CLASSES = ["disk", "retained", "sized"].map((name) => ({
   apiVersion: "storage.k8s.io/v1",
   kind: "StorageClass",
   metadata: { name, annotations: { "storageclass.kubernetes.io/is-default-class": `${name === "disk"}` } },
   provisioner: PROVISIONER,
   allowVolumeExpansion: true,
-  reclaimPolicy: "Delete",
+  reclaimPolicy: reclaimPolicyOf(name),
   volumeBindingMode: "WaitForFirstConsumer",
 }));
+
+function reclaimPolicyOf(storageClass: string | undefined): string {
+  return storageClass === "retained" ? "Retain" : "Delete";
+}
 
 export interface Claim extends KubeObject {
   readonly spec: {
@@ -32,7 +37,12 @@ export interface Claim extends KubeObject {
 }
 
 export interface Volume extends KubeObject {
-  readonly spec: { readonly storageClassName?: string; readonly local?: { readonly path: string } };
+  readonly spec: {
+    readonly storageClassName?: string;
+    readonly persistentVolumeReclaimPolicy?: string;
+    readonly claimRef?: { readonly namespace?: string; readonly name?: string; readonly uid?: string };
+    readonly local?: { readonly path: string };
+  };
   readonly status: { readonly phase?: string };
 }
 
@@ -52,14 +62,20 @@ export async function tendVolumes(place: Place, claims: readonly Claim[], volume
     const node = claim.metadata.annotations?.[NODE_CHOSEN];
     const asked = claim.spec.resources.requests.storage;
     if (claim.status.phase === "Pending" && node !== undefined && !claim.spec.volumeName) {
-      await provision(place, claim, node);
+      if (!volumes.some((volume) => isReservedFor(volume, claim))) await provision(place, claim, node);
     } else if (claim.status.phase === "Bound" && toBytes(asked) > toBytes(claim.status.capacity?.storage ?? "0")) {
       await grow(place, claim);
     }
   }
   for (const volume of volumes) {
-    if (isOurs(volume) && volume.status.phase === "Released") await remove(place, volume);
+    const isKept = volume.spec.persistentVolumeReclaimPolicy === "Retain";
+    if (isOurs(volume) && volume.status.phase === "Released" && !isKept) await remove(place, volume);
   }
+}
+
+/** Whether the volume waits for a claim of this name. Kubernetes binds the two by itself. */
+function isReservedFor({ spec: { claimRef } }: Volume, { metadata }: Claim): boolean {
+  return claimRef?.uid === undefined && claimRef?.name === metadata.name && claimRef.namespace === metadata.namespace;
 }
 
 async function provision({ api, tree, folder }: Place, claim: Claim, node: string): Promise<void> {
@@ -81,7 +97,7 @@ async function provision({ api, tree, folder }: Place, claim: Claim, node: strin
       capacity: { storage },
       accessModes: claim.spec.accessModes,
       storageClassName: claim.spec.storageClassName,
-      persistentVolumeReclaimPolicy: "Delete",
+      persistentVolumeReclaimPolicy: reclaimPolicyOf(claim.spec.storageClassName),
       local: { path },
       claimRef: { apiVersion: "v1", kind: "PersistentVolumeClaim", name: claimName, namespace, uid },
       nodeAffinity: {
