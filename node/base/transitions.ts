@@ -30,6 +30,8 @@ export const TRANSITIONS = [
   { name: "onlyRocksDb", introducedIn: "0.8.0" },
   /** A manager's refusal of a proof has no header `pika-read-only`. Without it, 0.7.0 would blame the manager's version for a wrong token. */
   { name: "refusalWithoutReadOnlyHeader", introducedIn: "0.8.0" },
+  /** A manager that refuses another cluster's metadata logs that cluster in the field `found`. 0.7.0 names only its id, in a sentence. */
+  { name: "refusalWithFoundCluster", introducedIn: "0.8.0" },
   /** The reply to a heartbeat has no `grantMs`. A node of 0.7.0 ignores its value, but refuses a reply without it. */
   { name: "heartbeatWithoutGrant", introducedIn: "0.8.0" },
   /** The managers' list of events has no `isStored`, which is always true. 0.7.0 refuses a list without that field. */

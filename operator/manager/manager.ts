@@ -24,13 +24,14 @@ import { ApiServer, FORWARDED_HEADER, type ForwardedCall } from "./api/server.ts
 import { observeBackup } from "./backup/backup-metrics.ts";
 import { observeDiskForecasts } from "./capacity/disk-forecaster.ts";
 import { findHeldLevelFault, findOlderManagersFault, needsMigration } from "./core/migration.ts";
-import { metadataLostText, wrongClusterText } from "./core/store-refusal.ts";
+import { metadataLostText, wrongCluster } from "./core/store-refusal.ts";
 import { Election } from "./election.ts";
 import { observeFailovers } from "./failover/failover-metrics.ts";
 import { findStall, probeLiveness } from "./failover/liveness-probe.ts";
 import { LeaderSession } from "./leader-session.ts";
 import { SpaceReclaimer } from "./member/space-reclaimer.ts";
 import { observeStandbys } from "./standby/standby-metrics.ts";
+import { readFoundSettings } from "./store/found-settings.ts";
 import { MetadataKeys } from "./store/keys.ts";
 import type { MetadataStore } from "./store/metadata-store.ts";
 import { decodeRecord } from "./store/records.ts";
@@ -307,7 +308,7 @@ export class Manager implements Service {
     }
     const found = decodeRecord("cluster", entry).clusterId;
     if (found === expected) return;
-    throw new OperatingError("WrongCluster", wrongClusterText(prefix, found, expected));
+    throw wrongCluster(prefix, { id: found, ...(await readFoundSettings(this.#deps.store, this.#keys)) }, expected);
   }
 
   #lead(token: number): void {

@@ -46,6 +46,8 @@ export const CREDENTIALS_HASH = "pika.io/credentials-hash";
  * The managers then rebuild their metadata from the nodes.
  */
 export const REBUILD_METADATA = "pika.io/rebuild-metadata";
+/** An annotation that a user sets on a new PikaCluster. Its value is the id of the cluster whose metadata the managers have found. */
+export const ADOPT = "pika.io/adopt";
 export const INPUT_HASH = "pika.io/input-hash";
 /** The label in which Kubernetes records the revision of each StatefulSet pod. */
 export const REVISION_LABEL = "controller-revision-hash";

@@ -74,6 +74,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "kube-backup": long("kube-backup"),
   "kube-standby": long("kube-standby"),
   "kube-volumes": long("kube-volumes"),
+  "kube-adoption": long("kube-adoption"),
   "kube-automatic": long("kube-automatic"),
   prometheus: long("prometheus"),
   flux: long("flux"),

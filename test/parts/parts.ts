@@ -88,6 +88,7 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
   "kube-backup": onKubernetes("backup", "a restore from S3, and a rebuilt etcd"),
   "kube-standby": onKubernetes("standby", "a standby in another namespace, a planned switch and a disaster"),
   "kube-volumes": onKubernetes("volumes", "volumes get another class and shrink while clients write"),
+  "kube-adoption": onKubernetes("adoption", "a deleted namespace comes back from its retained volumes"),
   "kube-automatic": onKubernetes("automatic", "volumes grow, a node is added and a lost machine is replaced"),
   image: { ...tests(["image/"], "the Dockerfile, built without a registry"), packages: ["buildah", "mmdebstrap"] },
   release: {

@@ -24,6 +24,7 @@ import {
   isVersionTooOld,
 } from "./context.ts";
 import { applyArchiver, applyMonitoring } from "./steps/add-ons.ts";
+import { applyAdoption } from "./steps/adopt.ts";
 import { applyChildren } from "./steps/apply-children.ts";
 import { applyReadOnlyToken } from "./steps/apply-read-only-token.ts";
 import { applyVolumeTrial } from "./steps/apply-volume-trial.ts";
@@ -76,6 +77,7 @@ const STEPS: Step<ClusterContext>[] = [
       when(isGone, [stop]),
       when(hasBlueprint, [pruneChildren]),
       when(isLeading, [
+        applyAdoption,
         updateClaims,
         when(hasBlueprint, [pruneClientCertificate]),
         deleteRetiredClaims,

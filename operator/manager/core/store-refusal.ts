@@ -4,20 +4,41 @@
  * The manager logs the error's code before it exits, and the operator reads that line from the container's termination message.
  */
 
+import parseVersion from "semver/functions/valid.js";
 import { z } from "zod";
 import { decodeJson } from "../../../node/base/decode.ts";
-import { codeOf, messageOf } from "../../../node/base/errors.ts";
+import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 
-const refusalSchema = z.object({ refusal: z.enum(["WrongCluster", "MetadataLost", "LevelHeld"]), message: z.string() });
+/** The cluster that a store holds instead of the expected one. `tlsMode` is the nodes' option, such as `required`. */
+const foundSchema = z.object({
+  id: z.string().regex(/^[0-9a-f]{32}$/),
+  version: z
+    .string()
+    .max(64)
+    .refine((text) => parseVersion(text) !== null)
+    .optional(),
+  tlsMode: z.string().optional(),
+});
+export type FoundCluster = z.infer<typeof foundSchema>;
+
+const refusalSchema = z.object({
+  refusal: z.enum(["WrongCluster", "MetadataLost", "LevelHeld"]),
+  message: z.string(),
+  found: foundSchema.optional(),
+});
 export type StoreRefusal = z.infer<typeof refusalSchema>;
 
 /** Converts a manager's fatal error into the fields of its last log line. Undefined if the error is not a `StoreRefusal`. */
 export function refusalOfError(error: unknown): StoreRefusal | undefined {
-  return refusalSchema.safeParse({ refusal: codeOf(error), message: messageOf(error) }).data;
+  if (!(error instanceof OperatingError)) return undefined;
+  const found = foundSchema.safeParse(error.data).data;
+  return refusalSchema.safeParse({ refusal: error.code, message: messageOf(error), ...(found && { found }) }).data;
 }
 
-export function wrongClusterText(prefix: string, found: string, expected: string): string {
-  return `the metadata under ${prefix} are of cluster ${found}, expected is ${expected}; give another prefix or another store, or delete what is under it if that cluster is no more`;
+export function wrongCluster(prefix: string, found: FoundCluster, expected: string): OperatingError {
+  const remedy = `to continue that cluster, start with --cluster-id ${found.id}; to run another one, give another prefix or another store`;
+  const message = `the metadata under ${prefix} are of cluster ${found.id}, expected is ${expected}; ${remedy}`;
+  return new OperatingError("WrongCluster", message, { data: found });
 }
 
 export function metadataLostText(prefix: string, expected: string): string {

@@ -21,6 +21,7 @@ import type { NodeLoad } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { ManagerClient } from "../../../operator/manager/api/client.ts";
+import { refusalOfError } from "../../../operator/manager/core/store-refusal.ts";
 import type { Manager } from "../../../operator/manager/manager.ts";
 import type { MetadataStore } from "../../../operator/manager/store/metadata-store.ts";
 import { freePort } from "../../support/free-port.ts";
@@ -110,6 +111,10 @@ export class FakeKubelet {
   isPatient = false;
   /** Whether a pod starts only once its claim is bound, as on a real kubelet. */
   awaitsVolumes = false;
+  /** Whether a new claim gets the data of the last claim with its name, as from a retained volume. Set it before any pod starts. */
+  retainsVolumes = false;
+  /** The version that nodes report to the managers, instead of the playground's. */
+  nodeVersion: string | undefined;
   /** While this is true, copies to new replicas do not finish. */
   holdsCopies = false;
   /** While this is false, leaders ignore the manager's requests to hand over their slots. */
@@ -296,7 +301,7 @@ export class FakeKubelet {
     const { PIKA_NEW_CLUSTER_ID: newClusterId, PIKA_CLUSTER_ID: clusterId } = config.data ?? {};
     const store = this.#stores.get(volume) ?? (await this.#play.embedded());
     this.#stores.set(volume, store);
-    const { manager } = await this.#play.manager(store, {
+    const starting = this.#play.manager(store, {
       // Port 0 is avoided, because another test worker could be assigned that ephemeral port while the manager is down.
       port: this.#ports.get(cluster) ?? (await freePort()),
       prefix: `/pika/${this.#namespace}/${cluster}`,
@@ -305,19 +310,42 @@ export class FakeKubelet {
       ...(newClusterId === undefined ? {} : { newClusterId }),
       ...(clusterId === undefined ? {} : { clusterId }),
     });
+    const { manager } = (await starting.catch((error: unknown) => this.#reportRefusal(pod, error))) ?? {};
+    if (manager === undefined) return false;
     this.#managers.set(cluster, { manager, secrets, set: setOf(pod) });
     this.#ports.set(cluster, Number(new URL(manager.url).port));
     return true;
+  }
+
+  /** Shows a manager's refusal of its store as the pod's termination message. Rethrows any other error. */
+  async #reportRefusal(pod: Pod, error: unknown): Promise<undefined> {
+    const message = JSON.stringify(refusalOfError(error));
+    if (message === undefined) throw error;
+    if (this.#reported.get(pod.metadata.uid) === message) return;
+    const states = {
+      state: { waiting: { reason: "CrashLoopBackOff" } },
+      lastState: { terminated: { exitCode: 1, message } },
+    };
+    await this.#mark(pod, false, [
+      { name: "manager", image: "", imageID: "", ready: false, restartCount: 1, ...states },
+    ]);
+    this.#reported.set(pod.metadata.uid, message);
+  }
+
+  /** Returns the key of the data on a claim's volume. */
+  #volumeOf({ metadata }: KubeObject): string {
+    return this.retainsVolumes ? metadata.name : metadata.uid;
   }
 
   get #waits(): ManagerWaits {
     return this.isPatient ? PATIENCE : HASTE;
   }
 
-  /** Returns the UID of the first etcd member's PVC, which identifies the cluster's metadata store. */
+  /** Returns the key of the first etcd member's volume, which identifies the cluster's metadata store. */
   async #etcdVolume(cluster: string): Promise<string | undefined> {
     const claims = await this.#api.list<KubeObject>(this.#path("persistentvolumeclaims"));
-    return claims.find(({ metadata }) => metadata.name === `data-${cluster}-etcd-0`)?.metadata.uid;
+    const claim = claims.find(({ metadata }) => metadata.name === `data-${cluster}-etcd-0`);
+    return claim && this.#volumeOf(claim);
   }
 
   /**
@@ -332,17 +360,16 @@ export class FakeKubelet {
     const started = this.#nodes.get(name);
     if (started) return started.node.agent.isConfirmed;
     const claim = pod.spec.volumes?.find((volume) => volume.persistentVolumeClaim)?.persistentVolumeClaim?.claimName;
-    const volume = await this.#api.get<KubeObject>(this.#path("persistentvolumeclaims", claim ?? ""));
-    const identity = this.#identities.get(volume.metadata.uid);
+    const volume = this.#volumeOf(await this.#api.get<KubeObject>(this.#path("persistentvolumeclaims", claim ?? "")));
+    const identity = this.#identities.get(volume);
     const zone = labels?.["pika.io/zone"] ?? "";
     const load = () => ({ storage: this.storageOf(pod), ...this.load(this.#nodes.get(name)?.node.agent.current()) });
     const variable = pod.spec.containers?.[0]?.env?.find((one) => one.name === "PIKA_MACHINE");
     const machine = variable?.valueFrom?.fieldRef?.fieldPath === "spec.nodeName" ? this.machineOf(name) : undefined;
     const given = { name, zone, machine, secret: running, load, holdsCopies: () => this.holdsCopies, ...identity };
-    const node = await this.#play.node([running.manager.url], given);
-    const volumeUid = volume.metadata.uid;
-    this.#identities.set(volumeUid, { name, nodeId: node.nodeId, directory: node.directory });
-    this.#nodes.set(name, { uid, volume: volumeUid, node });
+    const node = await this.#play.node([running.manager.url], { ...given, programVersion: this.nodeVersion });
+    this.#identities.set(volume, { name, nodeId: node.nodeId, directory: node.directory });
+    this.#nodes.set(name, { uid, volume, node });
     return false;
   }
 

@@ -105,7 +105,7 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an external et
     expect((await ready("shop")).status?.clusterID).toBe(status?.clusterID);
   }, 200_000);
 
-  test("refuses a key prefix that holds another cluster's metadata, and reports both cluster ids", async () => {
+  test("refuses a key prefix that holds another cluster's metadata, and offers adoption or another prefix", async () => {
     const [{ etcd, url }, other] = [await plainEtcd(), await plainEtcd()];
     await Promise.all([etcd.bootstrap(), other.etcd.bootstrap()]);
     await place.apply(shop("first", { endpoints: [url], prefix: PREFIX }));
@@ -114,9 +114,9 @@ describe.runIf(hasControlPlane() && hasEtcd())("the operator with an external et
     const { message } = await hindered("second", "AdoptionMismatch");
     const second = await place.custom("pikaclusters", "second");
     expect(second.status?.clusterID).toMatch(/^[0-9a-f]{32}$/);
-    expect(message).toBe(
-      `the metadata under ${PREFIX} are of cluster ${first.status?.clusterID}, expected is ${second.status?.clusterID}; ` +
-        "give another prefix or another store, or delete what is under it if that cluster is no more",
+    expect(message).toContain(`pika.io/adopt=${first.status?.clusterID}`);
+    expect(message).toContain(
+      "If that cluster still runs, or you want an empty one, set another spec.etcd.external.prefix",
     );
     await place.edit("pikaclusters", "second", { spec: { etcd: { external: { endpoints: [other.url] } } } });
     expect((await ready("second")).status?.clusterID).toBe(second.status?.clusterID);

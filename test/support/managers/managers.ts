@@ -143,6 +143,7 @@ export class Playground {
       readonly name?: string;
       readonly zone?: string;
       readonly machine?: string | undefined;
+      readonly programVersion?: string | undefined;
       readonly secret?: string | SecretSource;
       readonly directory?: string;
       readonly nodeId?: NodeId;
@@ -175,7 +176,7 @@ export class Playground {
         announcePort: 9221,
         zone: over.zone ?? "",
         machine: over.machine,
-        programVersion: "0.1.0",
+        programVersion: over.programVersion ?? "0.1.0",
         tls: over.tls,
       },
       {

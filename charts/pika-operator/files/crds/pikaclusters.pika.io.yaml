@@ -1557,6 +1557,27 @@ spec:
                   type: string
                   description: ID of the cluster. It is also stored on the volumes and in etcd.
                   maxLength: 64
+                adopted:
+                  type: object
+                  description: Present from an adoption by the annotation pika.io/adopt until a manager leads.
+                  required:
+                    - replacedID
+                  properties:
+                    replacedID:
+                      type: string
+                      description: ID that the cluster had before the adoption.
+                      maxLength: 64
+                    version:
+                      type: string
+                      description: Version of the adopted cluster's nodes.
+                      maxLength: 64
+                    tlsMode:
+                      type: string
+                      description: TLS mode of the adopted cluster.
+                      enum:
+                        - Disabled
+                        - Preferred
+                        - Required
                 selector:
                   type: string
                   description: Label selector of the node pods, for autoscalers.

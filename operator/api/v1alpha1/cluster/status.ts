@@ -75,6 +75,14 @@ export const clusterStatus = z
       .max(64)
       .optional()
       .describe("ID of the cluster. It is also stored on the volumes and in etcd."),
+    adopted: z
+      .strictObject({
+        replacedID: z.string().max(64).describe("ID that the cluster had before the adoption."),
+        version: z.string().max(64).optional().describe("Version of the adopted cluster's nodes."),
+        tlsMode: z.enum(TLS_MODES).optional().describe("TLS mode of the adopted cluster."),
+      })
+      .optional()
+      .describe("Present from an adoption by the annotation pika.io/adopt until a manager leads."),
     selector: z.string().max(1024).optional().describe("Label selector of the node pods, for autoscalers."),
     managerLeader: z.string().max(253).optional().describe("Name of the manager leader."),
     epoch: z

@@ -26,6 +26,8 @@ export type AdoptionFacts = Pick<ClusterObservation, "live"> & Partial<Pick<Clus
  */
 export function readAdoptionRecord({ live, claims = [] }: AdoptionFacts): AdoptionRecord {
   if (live.status?.epoch !== undefined) return {};
+  // After an adoption by annotation, the claims are new, and the record comes from the metadata.
+  if (live.status?.adopted) return live.status.adopted;
   const valuesOf = (key: string) => claims.flatMap(({ metadata }) => metadata.annotations?.[key] ?? []);
   const versions = valuesOf(RECORDED_VERSION).filter((version) => parseVersion(version) !== null);
   const exposures = valuesOf(RECORDED_EXPOSURE);

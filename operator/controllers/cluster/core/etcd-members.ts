@@ -4,12 +4,13 @@
  * The managers replace such a member as long as the other members have a quorum.
  */
 
-import { findRefusal } from "../../../manager/core/store-refusal.ts";
 import { decodeReport } from "../../../manager/member/member-report.ts";
 import { MEMBER_CONTAINER, nameOf } from "../../../resources/child-names.ts";
 import type { ClusterObservation, Pod } from "../../core/cluster-observation.ts";
 import { COMPLETE, fail, retry, type TaskResult, waitFor } from "../../core/task.ts";
 import { podsOf } from "../../pods/core/node-sets.ts";
+import { blockOnOtherCluster } from "./adoption.ts";
+import { findManagerRefusal } from "./manager-refusal.ts";
 
 interface LostMember {
   readonly pod: string;
@@ -87,26 +88,11 @@ export function judgeStore(observation: ClusterObservation): TaskResult {
     const { storeFault } = manager.status;
     return storeFault === undefined ? COMPLETE : retry("EtcdNoSpace", storeFault, FULL_RETRY_MS);
   }
-  const refusal = refusalOf(observation);
-  if (refusal?.refusal === "WrongCluster") return waitFor("AdoptionMismatch", refusal.message);
+  const refusal = findManagerRefusal(observation);
+  if (refusal?.refusal === "WrongCluster") return blockOnOtherCluster(observation, refusal);
   if (refusal?.refusal === "MetadataLost") return fail("MetadataLost", refusal.message);
   if (manager.code === "StoreUnavailable") return retry("EtcdUnavailable", manager.message);
   return COMPLETE;
-}
-
-/**
- * Finds the termination message of a manager that exited because it must not use the metadata in etcd.
- * It is harmless if Kubernetes loses the message, because the manager writes it again at every start.
- */
-function refusalOf(observation: ClusterObservation) {
-  for (const { status } of podsOf(observation, "manager")) {
-    for (const { state, lastState } of status?.containerStatuses ?? []) {
-      if (state?.running !== undefined) continue;
-      const found = findRefusal((state?.terminated ?? lastState?.terminated)?.message ?? "");
-      if (found) return found;
-    }
-  }
-  return undefined;
 }
 
 /** The number of restarts of the etcd container after which its pod is recreated. */

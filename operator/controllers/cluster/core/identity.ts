@@ -10,6 +10,7 @@ import { COMPLETE, type TaskResult, waitFor } from "../../core/task.ts";
 import { findRequest } from "../../volumes/core/replacement-request.ts";
 import { wasBound } from "../../volumes/core/unbound-claims.ts";
 import { STORAGE_FIELDS, storageOf, type VolumeRole } from "../../volumes/core/volume-roles.ts";
+import { ADOPTION_GUIDE } from "./adoption.ts";
 
 export interface Identity {
   /** Undefined if the id cannot be determined yet. */
@@ -43,12 +44,12 @@ function checkVolumes({ claims }: ClusterObservation, clusterId: string): Identi
   if (!other) return { clusterId, result: COMPLETE };
   const message =
     `the volume ${other.metadata.name} belongs to the cluster ${idOf(other)}, but this one is ${clusterId}: ` +
-    "remove or rename it; the operator does not change it";
+    `to adopt that cluster instead, see ${ADOPTION_GUIDE}. Otherwise remove the claim, after setting its volume's reclaim policy to Retain`;
   return { clusterId, result: waitFor("AdoptionMismatch", message) };
 }
 
 function severalClusters(ids: ReadonlySet<string>): string {
-  return `the volumes of this name belong to several clusters (${[...ids].join(", ")}): keep those of one`;
+  return `the volumes of this name belong to several clusters (${[...ids].join(", ")}): remove the claims of all but one, after setting their volumes' reclaim policy to Retain`;
 }
 
 /**
@@ -139,7 +140,7 @@ export function adoptedClaims(observation: ClusterObservation, role: "node" | "e
 /** Whether the cluster's metadata have ever been written to etcd. If so, the managers must refuse an empty etcd. */
 export function isBootstrapped(observation: ClusterObservation, clusterId: string): boolean {
   const { live, managerConfig, manager } = observation;
-  if (managerConfig?.PIKA_CLUSTER_ID === clusterId) return true;
+  if (managerConfig?.PIKA_CLUSTER_ID === clusterId || live.status?.adopted) return true;
   if (manager.kind === "Leads" && manager.cluster.clusterId === clusterId) return true;
   // An epoch in the status proves that a manager has answered before, even if the managers' ConfigMap has since been deleted.
   if (live.status?.epoch !== undefined) return true;

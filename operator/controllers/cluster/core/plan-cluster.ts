@@ -71,6 +71,7 @@ import {
 import { isHeld, planUnbound, type UnboundPlan } from "../../volumes/core/unbound-claims.ts";
 import { rolesOf, storedStateOf } from "../../volumes/core/volume-roles.ts";
 import { readAdminPasswords } from "./admin-passwords.ts";
+import { type AdoptionPlan, planAdoption } from "./adoption.ts";
 import { planAdoptionRecords } from "./adoption-record.ts";
 import { judgeMembers, judgeStore, stuckMember } from "./etcd-members.ts";
 import { isServiceExternal, listAnnounced, planExternalAccess } from "./external-addresses.ts";
@@ -131,6 +132,8 @@ export interface ClusterPlan {
   readonly certificates: CertificatePlan | undefined;
   /** The same for the generated certificate for clients. Absent if the cluster has none. */
   readonly generated?: GeneratedPlan | undefined;
+  /** The next step of taking another cluster's id. The plan has nothing else meanwhile. */
+  readonly adoption?: AdoptionPlan;
   /** Present if the cluster's version is too old to build pods for. `isSpecValid` says whether the spec counts as accepted. */
   readonly tooOld?: { readonly isSpecValid: boolean };
   /** The cluster is stopped, and only its status gets the spec's new version. The children follow in a later reconcile. */
@@ -161,6 +164,11 @@ export function planCluster(input: PlanInput): ClusterPlan {
     removals: [],
     certificates: undefined,
   };
+  const adoption = planAdoption(observation);
+  if (adoption) {
+    const result = retry("Adopting", `adopting the cluster ${adoption.clusterId}`);
+    return { ...nothing, outcomes: [{ task: "identity", result }], clusterId: adoption.clusterId, adoption };
+  }
   const needsUpkeep = !isFirst && observation.sets.length > 0;
   if (clusterId === undefined || !(isSound || needsUpkeep)) return nothing;
   if (isFirst) {

@@ -9,7 +9,9 @@ export const READY_REASONS = {
   Ready: "True. The object matches its spec, every slot has a leader, and every follower is in sync.",
   Suspended: "True. `spec.suspend` is set and no pods run. The data is kept.",
   AddressPending: "A node has no external address yet, because its Service is missing or its pod is not running.",
-  AdoptionMismatch: "Existing volumes or metadata belong to another cluster, or do not fit this spec.",
+  Adopting: "The cluster takes the id that the annotation `pika.io/adopt` names, and restarts its etcd and managers.",
+  AdoptionMismatch:
+    "Existing volumes or metadata belong to another cluster, or do not fit this spec. The message says how to adopt them.",
   Applying: "The managers or a node have not applied the current spec, options or passwords yet.",
   BackupFailed: "A PikaBackup could not be taken, or is no longer in the archive. Create another one.",
   BackupNotConfigured: "The cluster of a PikaBackup has no `spec.backup`.",

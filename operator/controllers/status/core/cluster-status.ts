@@ -112,6 +112,7 @@ function describeCluster(input: StatusInput, report: Report, nodeCount: number):
     observedGeneration: live.metadata.generation ?? 0,
     ...releasePart(input),
     ...(plan.clusterId === undefined ? {} : { clusterID: plan.clusterId }),
+    ...(about.epoch === undefined && dropAbsent({ adopted: plan.adoption?.adopted ?? previous.adopted })),
     selector,
     nodes,
     ...about,

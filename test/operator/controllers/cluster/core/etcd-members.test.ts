@@ -2,11 +2,7 @@ import { describe, expect, test } from "vitest";
 import { planCluster } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
 import type { ClusterObservation, Pod } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { chooseBlocker } from "../../../../../operator/controllers/core/task.ts";
-import {
-  metadataLostText,
-  type StoreRefusal,
-  wrongClusterText,
-} from "../../../../../operator/manager/core/store-refusal.ts";
+import { metadataLostText, type StoreRefusal } from "../../../../../operator/manager/core/store-refusal.ts";
 import { encodeReport } from "../../../../../operator/manager/member/member-report.ts";
 import {
   base64,
@@ -117,18 +113,6 @@ describe("members of the cluster's etcd", () => {
       "Retry",
       "EtcdUnavailable",
       /http:\/\/x:2379/,
-    ],
-    [
-      "belongs to another cluster",
-      {
-        pods: [
-          ...readyPods("etcd", 3),
-          endedManager("WrongCluster", wrongClusterText("/p", "b".repeat(32), "a".repeat(32))),
-        ],
-      },
-      "Wait",
-      "AdoptionMismatch",
-      /are of cluster b{32}, expected is a{32}/,
     ],
     [
       "is empty",
