@@ -198,8 +198,14 @@ export class KubernetesCluster implements FoundCluster {
   async #readCertificate(): Promise<ServedCertificate | undefined> {
     const { mode = "Disabled", requiresCertificate = false } = this.link.object.status?.tls?.clients ?? {};
     if (mode === "Disabled") return undefined;
-    const values = await this.link.readOwnSecret(secretNames.clients(this.link.name));
-    return { cert: values["tls.crt"] ?? "", ca: values["ca.crt"] ?? "", requiresCertificate };
+    try {
+      const values = await this.link.readOwnSecret(secretNames.clients(this.link.name));
+      return { cert: values["tls.crt"] ?? "", ca: values["ca.crt"] ?? "", requiresCertificate };
+    } catch (error) {
+      // That Secret also holds the nodes' key, so few may read it. A port-forward is encrypted up to the pod's machine anyway.
+      if (mode === "Preferred" && codeOf(error) === "Forbidden") return undefined;
+      throw error;
+    }
   }
 }
 
