@@ -84,6 +84,10 @@ describe.runIf(hasControlPlane())("a cluster without spec.tls", () => {
       return [leaf.checkIP("2001:db8::a"), leaf.checkHost("lb.example.com")];
     };
     await expect.poll(covered, POLL).toEqual(["2001:db8::a", "lb.example.com"]);
+    // As before a downgrade of the operator.
+    await place.edit("pikaclusters", "demo", { spec: { tls: { secretRef: { name: "demo-tls-generated" } } } });
+    await place.ready("pikaclusters", "demo");
     await untilRest(operator);
+    expect(await readSecret(place, "demo-tls-generated")).toBeDefined();
   }, 240_000);
 });

@@ -44,8 +44,11 @@ export async function pruneClientCertificate(context: PlannedCluster): Promise<S
   if (!context.areChildrenApplied) return;
   const store = storeOf(caches, SECRETS);
   const { namespace, name = "", uid } = live.metadata;
-  const isGenerated = clientTlsOf(observation).source === "generated";
-  const generated = isGenerated ? undefined : store.get(namespace, secretNames.certificate(name, "generated"));
+  const generatedName = secretNames.certificate(name, "generated");
+  // A user names it in `secretRef` before a downgrade to an operator that generates no certificate.
+  const isUsed =
+    clientTlsOf(observation).source === "generated" || observation.spec.tls.secretRef?.name === generatedName;
+  const generated = isUsed ? undefined : store.get(namespace, generatedName);
   for (const secret of [generated, findUnusedCopy(observation)]) {
     if (!secret || controllerUidOf(secret) !== uid) continue;
     await runtime.children.remove(secret, { owner: ownerOf(live), resource: SECRETS, store, signal });
