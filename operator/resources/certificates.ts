@@ -3,8 +3,9 @@
  * certificates"). Also builds the Secrets for client TLS and client connections. Pure.
  */
 
-import { isIP } from "node:net";
+import { isIP, isIPv6 } from "node:net";
 import { formatTime } from "../../node/base/text/format-time.ts";
+import { isHostName } from "../api/v1alpha1/cluster/announce.ts";
 import { BINDING_TYPE } from "../api/v1alpha1/table/binding.ts";
 import type { Retention } from "../kube/child-writer.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
@@ -135,6 +136,16 @@ export function clientHosts({ namespace, name, clusterDomain }: ClusterPlace): r
 export function clusterHosts(place: ClusterPlace): readonly string[] {
   const headless = clientHosts({ ...place, name: nameOf(place.name, "node") });
   return [...clientHosts(place), ...headless, ...podWildcards(place)];
+}
+
+/** Whether `host` can be a subject alternative name. Strict clients refuse a whole certificate for one malformed name. */
+export function isCertifiable(host: string): boolean {
+  return isIP(host) !== 0 || isHostName(host.replace(/^\*\./, ""));
+}
+
+/** Returns one spelling for all forms of a host name or an IP address. OpenSSL prints `::a` as `0:0:0:0:0:0:0:A`. */
+export function toCanonicalName(name: string): string {
+  return (isIPv6(name) && URL.parse(`redis://[${name}]`)?.hostname.slice(1, -1)) || name.toLowerCase();
 }
 
 function podWildcards(place: ClusterPlace): readonly string[] {

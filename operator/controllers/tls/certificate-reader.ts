@@ -7,7 +7,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { messageOf } from "../../../node/base/errors.ts";
 import { controllerUidOf, type KubeObject, keyOf } from "../../kube/core/api-object.ts";
 import type { Secret } from "../../kube/secret-reader.ts";
-import type { SecretTexts } from "../../resources/certificates.ts";
+import { type SecretTexts, toCanonicalName } from "../../resources/certificates.ts";
 import { CA_BUNDLE_SINCE, type CertificateRole, CLUSTER_LABEL, PREVIOUS_UNTIL } from "../../resources/child-names.ts";
 import {
   type CaFacts,
@@ -15,7 +15,6 @@ import {
   joinNames,
   type KnownCa,
   type RoleFacts,
-  toCanonicalName,
 } from "./core/certificate-facts.ts";
 
 /** A Secret's values, decoded from base64 to text. */

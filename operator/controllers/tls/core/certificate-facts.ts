@@ -3,7 +3,6 @@
  * A certificate is identified by its fingerprint (the SHA-256 of its DER, in hex).
  */
 
-import { isIPv6 } from "node:net";
 import type { CertificateRole } from "../../../resources/child-names.ts";
 
 export interface CertificateFacts {
@@ -60,11 +59,6 @@ export interface KnownCertificate {
 export interface CertificateObservation {
   readonly ca: CaFacts;
   readonly roles: readonly RoleFacts[];
-}
-
-/** Returns one spelling for all forms of a host name or an IP address. OpenSSL prints `::a` as `0:0:0:0:0:0:0:A`. */
-export function toCanonicalName(name: string): string {
-  return (isIPv6(name) && URL.parse(`redis://[${name}]`)?.hostname.slice(1, -1)) || name.toLowerCase();
 }
 
 /** Joins a certificate's host names into one sorted string, for comparison. */

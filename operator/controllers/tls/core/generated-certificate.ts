@@ -3,17 +3,15 @@
  * Both follow the rules of the internal certificates in plan-certificates.ts, with a longer wait before a new CA signs.
  */
 
-import { isIP } from "node:net";
-import { isHostName } from "../../../api/v1alpha1/cluster/announce.ts";
-import { clusterHosts } from "../../../resources/certificates.ts";
+import { clusterHosts, isCertifiable, toCanonicalName } from "../../../resources/certificates.ts";
 import { secretNames } from "../../../resources/child-names.ts";
 import { listCertifiedHosts, listServiceHosts } from "../../cluster/core/external-addresses.ts";
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
-import { joinNames, toCanonicalName } from "./certificate-facts.ts";
+import { joinNames } from "./certificate-facts.ts";
 import { type CertificatePlan, planCertificates } from "./plan-certificates.ts";
 
 /** How long connection Secrets carry the next CA before it signs. Most applications read a CA only when they start. */
-export const CLIENTS_SPREAD_MS = 180 * 86_400_000;
+const CLIENTS_SPREAD_MS = 180 * 86_400_000;
 
 export interface GeneratedPlan extends CertificatePlan {
   /** The subject alternative names of a certificate that is issued now. */
@@ -26,7 +24,7 @@ export function planGeneratedCertificate(observation: ClusterObservation): Gener
   if (!generated) return undefined;
   const { facts, place } = generated;
   const external = [...listCertifiedHosts(observation), ...listServiceHosts(observation)];
-  const valid = external.filter((host) => isIP(host) || isHostName(host.replace(/^\*\./, ""))).map(toCanonicalName);
+  const valid = external.filter(isCertifiable).map(toCanonicalName);
   const names = [...new Set([...clusterHosts(place), ...valid])];
   // Only a missing name is a reason to issue. An address that is gone may return, as that of a restarting pod's machine does.
   const [known] = facts.roles;
