@@ -58,6 +58,11 @@ async function markTime(atMs?: number): Promise<string> {
   return new Date(timeMs).toISOString();
 }
 
+/** The manual's commands are those for a cluster on Kubernetes, which has TLS. The local cluster has none. */
+function withoutTls(block: string): string {
+  return block.replaceAll(/--(source|target)-ca-file ca\.crt /g, "").replaceAll("rediss://", "redis://");
+}
+
 beforeAll(async () => {
   cluster = await LocalClusterProcess.create("demo", 1);
   mkdirSync(join(cluster.dataDir, "bin"));
@@ -72,14 +77,14 @@ test("the commands in migrate.md move a Redis into a table, and back again", asy
   const old = cluster.client(0, { port: redis.port, password: PASSWORD });
   const names = { "old-redis:6379": `127.0.0.1:${redis.port}`, "main.production.svc:6379": address() };
   const migrate = async (words: string, finish: string, change: () => Promise<unknown>) => {
-    const running = paste(readBlock("migrate.md", words, names));
+    const running = paste(withoutTls(readBlock("migrate.md", words, names)));
     await Promise.race([waitFor(() => running.stdout().includes("in sync"), LONG), running.ended]);
     await change();
     await succeed(finish);
     expect(await running.ended).toMatchObject({ code: 0 });
   };
   await old.mset("cart:{42}:items", "3", "stale", "1");
-  await migrate("--follow redis://old-redis", "pika import finish", () => old.set("late", "1"));
+  await migrate("redis://old-redis:6379 rediss://", "pika import finish", () => old.set("late", "1"));
   expect(await connect().mget("cart:{42}:items", "late")).toEqual(["3", "1"]);
   await connect().del("stale");
   await migrate("--delete-extra", "pika import finish --state-file back.json", () => connect().set("late", "2"));
@@ -144,7 +149,7 @@ test("promoting a delayed standby refuses a wrong time or backup, and counts or 
 test("the commands in migrate.md copy a live table into a new table", async () => {
   const manifest = writeManifest("", tableText("orders-2", "passwordSecretRef: {name: s, key: k}"));
   expect(await cluster.apply(manifest, ["--wait"])).toMatchObject({ code: 0 });
-  const block = readBlock("migrate.md", "orders-2@", { "main.production.svc:6379": address() });
+  const block = withoutTls(readBlock("migrate.md", "orders-2@", { "main.production.svc:6379": address() }));
   const running = paste(`mkdir shape && cd shape\n${block}`);
   await Promise.race([waitFor(() => running.stdout().includes("in sync"), LONG), running.ended]);
   await connect().set("late", "3");
