@@ -86,8 +86,7 @@ class ProxiedClient {
       if (String(verdict) === "+OK\r\n") {
         const isOwn = words[1]?.toLowerCase() === "setuser" && words[2] === this.#user;
         if (isOwn && words.slice(3).some((rule) => REVOKING_RULE.test(rule))) {
-          await owner.exchange([["acl", "setuser", this.#user, `>${SPARE_PASSWORD}`]]);
-          await this.#useSparePassword(node);
+          await this.#useSparePassword({ node, owner });
           words.push("on", `>${SPARE_PASSWORD}`);
         }
         this.#reply((await owner.exchange([words]))[0] as Buffer);
@@ -97,7 +96,11 @@ class ProxiedClient {
     node.write(encode(words));
   }
 
-  async #useSparePassword(node: Socket): Promise<void> {
+  async #useSparePassword({ node, owner }: { node: Socket; owner: RespClient }): Promise<void> {
+    // A `nopass` user accepts the spare password already. Adding it would end `nopass`, and so close the connection.
+    const [description] = await owner.exchange([["acl", "getuser", this.#user]]);
+    if (!String(description).includes("nopass"))
+      await owner.exchange([["acl", "setuser", this.#user, `>${SPARE_PASSWORD}`]]);
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#onOwnReply = resolve;
     node.write(encode(["auth", this.#user, SPARE_PASSWORD]));
