@@ -202,6 +202,26 @@ test("a table that only a late node has is recovered as NAME-lost-ID if a new ta
   expect(run.notes.filter((text) => text.includes(note))).toHaveLength(1);
 });
 
+test("a password that is newer than the restored metadata survives a declaration without one", async () => {
+  const run = new Run(1);
+  const { world } = run;
+  await run.start();
+  await run.declareTable("alpha");
+  await world.pass(2000);
+  world.copy();
+  const passwordHashes = ["a".repeat(64)];
+  const declare = (over: object) =>
+    world.session.putTable("alpha", { owner: "o", generation: 100, spec: tableSpec({ slots: SLOTS, ...over }) });
+  await declare({ passwordHashes });
+  await world.pass(2000);
+  await world.restore();
+  expect(await declare({})).toMatchObject({ status: 200 });
+  await world.pass(12_000);
+  const known = world.nodes.map(({ topology }) => [...(topology?.tables.values() ?? [])]);
+  expect(known).toMatchObject(world.nodes.map(() => [{ passwordHashes }]));
+  expect(world.nodes.map(({ topology }) => topology?.epoch)).toEqual(world.nodes.map(() => run.state.epoch));
+});
+
 test("nodes that cannot report their topology keep it, and do not block the creation of new tables", async () => {
   const run = new Run(2);
   const { world } = run;
