@@ -1,7 +1,7 @@
 /**
  * Reads one Kubernetes object by name, normally from the cache.
  * If the operator may not list and watch the resource type, that cache is stale or empty.
- * The reader then fetches the object with a GET, and reuses the result for 10 s.
+ * The reader then fetches the object with a GET, and reuses the result for 8 s.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
@@ -14,8 +14,11 @@ export interface ReadCall extends CallOptions {
   readonly store: ObjectStore<KubeObject>;
 }
 
-/** If a resource cannot be watched, an object fetched with GET is cached for this long. A change can go unnoticed meanwhile. */
-export const REREAD_MS = 10_000;
+/**
+ * If a resource cannot be watched, an object fetched with GET is cached for this long. A change can go unnoticed meanwhile.
+ * The next reconcile comes within 5 s more, which leaves time to pass a new password on within 15 s.
+ */
+export const REREAD_MS = 8000;
 /**
  * The most objects whose last fetch time is remembered, enough for a few hundred clusters.
  * Beyond that, some objects are fetched more often.

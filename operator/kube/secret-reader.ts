@@ -1,7 +1,7 @@
 /**
  * Reads users' Secrets on demand, so that the operator holds only the Secret data that it needs.
  * It watches only the metadata of Secrets. A Secret's data is fetched on first use, and again after its version has changed.
- * If RBAC forbids that watch, changes cannot be seen. The data is then fetched again once it is 10 s old.
+ * If RBAC forbids that watch, changes cannot be seen. The data is then fetched again once it is 8 s old.
  */
 
 import type { V1Secret } from "@kubernetes/client-node";

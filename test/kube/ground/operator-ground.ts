@@ -108,6 +108,8 @@ export interface OperatorWraps {
   readonly wrapManager?: (port: ManagerPort) => ManagerPort;
   /** The namespace of the operator's Lease. The default is the watched namespace. */
   readonly leaseNamespace?: string;
+  /** More namespaces to watch. */
+  readonly alsoWatches?: readonly string[];
   /** The operator's clock. The default is the system clock. */
   readonly clock?: Clock;
   /** The operator's version and default images. The default version is this release's. */
@@ -290,7 +292,7 @@ export class OperatorPlace {
     const log = trackLogger(`the operator of ${this.namespace}`);
     const operator = new PikaOperator(
       {
-        watchNamespaces: [this.namespace],
+        watchNamespaces: [this.namespace, ...(over.alsoWatches ?? [])],
         ...(over.release ?? RELEASE),
         clusterDomain: "cluster.local",
         identity: `test-${randomBytes(4).toString("hex")}`,

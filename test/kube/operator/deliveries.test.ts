@@ -91,7 +91,7 @@ describe.runIf(hasControlPlane() && hasHelm())("Secrets in other namespaces", { 
   test("a Secret holds the current login while both sides consent, and keeps the team's own keys", async () => {
     const place = await ground.place({ isPatient: true });
     const team = await new Team(place).create({ tier: "web" });
-    const operator = await place.operator();
+    const operator = await place.operator({ alsoWatches: [team.namespace] });
     const deliverTo = [team.target("orders")];
     const reader = { name: "reader", rules: "+@read ~*", deliverTo: [team.target("reader")] };
     const users = [{ ...reader, passwordSecretRef: { name: "reader", key: "k" } }];
@@ -125,6 +125,16 @@ describe.runIf(hasControlPlane() && hasHelm())("Secrets in other namespaces", { 
 
     await place.api.patch(place.path("v1", "secrets", "demo.orders.password"), { stringData: { password: "new" } });
     await becomes(async () => (await team.read("orders")).password, "new");
+
+    // Without its Secret, the operator makes a new CA for clients.
+    const { "ca.crt": ca } = await team.read("orders");
+    expect(ca).toContain("BEGIN CERTIFICATE");
+    await place.api.delete(place.path("v1", "secrets", "demo-tls-ca"));
+    await expect.poll(async () => (await team.read("orders"))["ca.crt"], { timeout: 60_000 }).not.toBe(ca);
+    await becomes(
+      async () => (await team.read("orders"))["ca.crt"],
+      (await readOwn(place, "demo-tls-clients"))["ca.crt"],
+    );
 
     await place.edit("pikaclusters", "demo", { spec: admit("batch") });
     expect(await untilDelivery(place, "BlockedByNetworkPolicy")).toContain(`excludes the namespace ${team.namespace}`);
@@ -190,6 +200,9 @@ describe.runIf(hasControlPlane() && hasHelm())("Secrets in other namespaces", { 
     expect(await untilDelivery(place, "Forbidden")).toMatch(/needs get and patch.*operator.*cannot get/);
     await team.grant(["get", "patch"]);
     await untilDelivery(place, "Delivered");
+
+    await place.api.patch(place.path("v1", "secrets", "demo.orders.password"), { stringData: { password: "new" } });
+    await becomes(async () => (await team.read("orders")).password, "new");
 
     await team.grant(["get"]);
     await place.edit("pikatables", "orders", { spec: { deliverTo: null } });

@@ -11,7 +11,7 @@ import type { ObjectMeta } from "../../../kube/core/api-object.ts";
 import type { SecretTexts } from "../../../resources/certificates.ts";
 import type { Why } from "../../core/conditions.ts";
 
-export const RECEIPT = "pika-delivery";
+const RECEIPT = "pika-delivery";
 
 const receiptSchema = z.object({ from: z.string(), keys: z.array(z.string()) });
 
