@@ -122,6 +122,8 @@ describe.runIf(hasControlPlane())("name collisions and deletions", () => {
         ["v1", "secrets"],
       ] as const) {
         for (const { metadata } of await place.list<Owned>(apiVersion, plural)) {
+          // These belong to the table, or stay with the volumes.
+          if (metadata.name.startsWith("default-") || metadata.name === "demo-tls-ca") continue;
           expect(metadata.ownerReferences?.map(({ uid }) => uid)).toEqual([again.metadata.uid]);
         }
       }

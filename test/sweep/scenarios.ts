@@ -85,7 +85,6 @@ const CHILDREN = [
   ["v1", "pods"],
   ["apps/v1", "statefulsets"],
   ["v1", "services"],
-  ["v1", "secrets"],
 ] as const;
 
 const TABLES: readonly Phase[] = [
@@ -130,6 +129,10 @@ function deletion(name: string, loses: NonNullable<Phase["loses"]>): Phase {
       const isLetGo = found.metadata.finalizers === undefined;
       const isReported = isLetGo && conditionOf(found, "Ready")?.reason === "ClusterNotFound";
       if (!isReported || !(await hasNone(place, ...CHILDREN, [API, "pikaclusters"]))) return false;
+      // The table keeps its connection Secret, and the CA for clients stays with the volumes.
+      const secrets = (await place.list("v1", "secrets")).map(({ metadata }) => metadata.name);
+      const left = secrets.filter((secret) => secret !== "default-connection");
+      if (left.join() !== (loses.includes("volumes") ? "" : "demo-tls-ca")) return false;
       return !loses.includes("volumes") || (await hasNone(place, ["v1", "persistentvolumeclaims"]));
     },
   };

@@ -98,7 +98,7 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     await edit({ nodes: { config: { maxClients: 500, fsync: "always" } } });
     const applied = await place.ready("pikaclusters", "demo");
     expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(
-      Array(3).fill({ fsync: "always", maxClients: "500" }),
+      Array(3).fill({ tlsMode: "preferred", fsync: "always", maxClients: "500" }),
     );
     expect(conditionOf(applied, "Updating")).toBeUndefined();
     expect(applied.status).toMatchObject({ nodes: { updated: 3 } });
@@ -106,14 +106,18 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     await edit({ nodes: { config: { maxClients: null, fsync: "no" } } });
     operator = await place.operator();
     await place.ready("pikaclusters", "demo");
-    expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(Array(3).fill({ fsync: "no" }));
+    expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(
+      Array(3).fill({ tlsMode: "preferred", fsync: "no" }),
+    );
     expect(await workloads()).toEqual(before);
   }, 200_000);
 
   test("applies nodes.config to existing and added nodes, and keeps the old value if a new one is invalid", async () => {
     await edit({ nodes: { replicas: 4, config: { idleSeconds: 60 } } });
     await place.ready("pikaclusters", "demo");
-    expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(Array(4).fill({ idleSeconds: "60" }));
+    expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(
+      Array(4).fill({ tlsMode: "preferred", idleSeconds: "60" }),
+    );
     await edit({ nodes: { config: { idleSeconds: -1 } } });
     const refused = await place.until("pikaclusters", "demo", {
       type: "Stalled",
@@ -123,10 +127,12 @@ describe.runIf(hasControlPlane())("the operator of a running cluster", () => {
     expect(conditionOf(refused, "Stalled")?.message).toContain(
       "spec.nodes.config.idleSeconds is -1; allowed is a whole number from 0",
     );
-    expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(Array(4).fill({ idleSeconds: "60" }));
+    expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(
+      Array(4).fill({ tlsMode: "preferred", idleSeconds: "60" }),
+    );
     await edit({ nodes: { config: { idleSeconds: null } } });
     await place.ready("pikaclusters", "demo");
-    expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(Array(4).fill({}));
+    expect(topologies().map(({ nodeConfig }) => nodeConfig)).toEqual(Array(4).fill({ tlsMode: "preferred" }));
   }, 200_000);
 
   test("applies a new admin password and a new table password without restarting the nodes", async () => {
