@@ -84,7 +84,10 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
     "certificates client-load external-etcd faults operator-machine outages refusals rollout",
     "outages, refusals, rollouts and CA renewal",
   ),
-  "kube-upgrade": onKubernetes("upgrade", "a cluster of 0.5.0 is left alone, and then stopped and upgraded"),
+  "kube-upgrade": onKubernetes(
+    "upgrade upgrade-steps",
+    "a cluster of 0.5.0 is stopped and upgraded, and one of 0.7.0 rolls",
+  ),
   "kube-backup": onKubernetes("backup", "a restore from S3, and a rebuilt etcd"),
   "kube-standby": onKubernetes("standby", "a standby in another namespace, a planned switch and a disaster"),
   "kube-volumes": onKubernetes("volumes", "volumes get another class and shrink while clients write"),
