@@ -46,6 +46,8 @@ const KUSTOMIZE = ["kustomize/kustomization.yaml", "kustomize/name-references.ya
 const LOCAL_ONLY = "local-backup.yaml";
 /** An example without Pika resources. test/migration/import-job.test.ts runs its command line. */
 const IMPORT_JOB = "import-job.yaml";
+/** The examples that are only for Kubernetes, and rely on its generated passwords. */
+const GENERATING = ["kubernetes.yaml", "team.yaml"];
 const files = all.filter((name) => !KUSTOMIZE.includes(name));
 const readText = (name: string): string => readFileSync(join(EXAMPLES, name), "utf8");
 const readObjects = (name: string): readonly Manifest[] =>
@@ -90,6 +92,7 @@ test("the examples folder has exactly the files that the docs refer to", () => {
     "gitops/flux/clusters.yaml",
     "gitops/flux/operator.yaml",
     IMPORT_JOB,
+    "kubernetes.yaml",
     ...KUSTOMIZE,
     "kustomize/shop.yaml",
     "local-backup.yaml",
@@ -98,18 +101,25 @@ test("the examples folder has exactly the files that the docs refer to", () => {
     "production.yaml",
     "quickstart.yaml",
     "standby.yaml",
+    "team.yaml",
     "three-zones.yaml",
   ]);
 });
 
 describe.each(files.filter((name) => !name.startsWith("gitops/") && name !== IMPORT_JOB))("the example %s", (name) => {
   test("parses as a manifest without problems", () => {
-    expect(readManifest([{ name, text: readText(name) }]).problems).toEqual([]);
+    // `pika up` has no namespaces.
+    const objects = readObjects(name).filter(({ kind }) => kind !== "Namespace");
+    const text =
+      name === "team.yaml" ? objects.map((object) => JSON.stringify(object)).join("\n---\n") : readText(name);
+    expect(readManifest([{ name, text }]).problems).toEqual([]);
   });
 
   test("has no password-less table and no inline password, unless it is one of the getting-started examples", () => {
     const { tables, secrets } = readManifest([{ name, text: readText(name) }]);
-    const hasOpenTable = tables.some(({ object }) => object.spec.passwordSecretRef === undefined);
+    const hasOpenTable = tables.some(({ object: { spec } }) =>
+      GENERATING.includes(name) ? spec.access === "Open" : spec.passwordSecretRef === undefined,
+    );
     const hasPassword = secrets.some(({ object }) => (object.data ?? object.stringData) !== undefined);
     expect(hasOpenTable || hasPassword).toBe(
       ["application.yaml", "quickstart.yaml", "more.yaml", "ordered-keys.yaml", LOCAL_ONLY].includes(name),
@@ -166,7 +176,7 @@ describe.runIf(hasOwnControlPlane("the examples on an API server"))("a real API 
     const definitions = [...customResourceDefinitions(), ...FOREIGN.map(foreignDefinition)];
     const path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     for (const definition of definitions) await api.post(path, definition);
-    for (const name of ["argocd", "flux-system"]) {
+    for (const name of ["argocd", "flux-system", "shop"]) {
       await api.post("/api/v1/namespaces", { apiVersion: "v1", kind: "Namespace", metadata: { name } });
     }
     const kinds = [...FOREIGN.map(({ apiVersion }) => apiVersion), "pika.io/v1alpha1"];

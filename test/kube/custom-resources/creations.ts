@@ -180,6 +180,13 @@ export const CREATED: readonly (readonly [what: string, resource: Resource, spec
   ["a restore with a region and no url", TABLES, restore({ region: "r" }), "region is allowed only if url"],
   ["a named backup", BACKUPS, table({ tables: ["orders"] }), ""],
   ["a table", TABLES, table(), ""],
+  ["an open table", TABLES, table({ access: "Open" }), ""],
+  [
+    "an open table with a password",
+    TABLES,
+    table({ access: "Open", passwordSecretRef: { name: "orders", key: "password" } }),
+    "spec.access cannot be Open",
+  ],
   ["a table without a cluster", TABLES, {}, "spec.clusterRef: Required value"],
   ["a slot count that is not a power of two", TABLES, table({ slots: 100 }), "Unsupported value: 100"],
   ["minInSyncReplicas 1", TABLES, table({ minInSyncReplicas: 1 }), ""],

@@ -174,7 +174,8 @@ describe.runIf(hasControlPlane())("users and certificates", () => {
     const table = () => [...(place.kubelet.topologies().get("demo-nodes-0")?.tables.values() ?? [])][0];
     await place.apply([
       ...[secretWith("ann", { k: "a" }), secretWith("bob", { k: "b" })],
-      pikaCluster("demo", { ...SMALL, backup: { url: "s3://b", schedule: "0 3 * * *" } }),
+      // Nodes that already have a certificate would keep it, and the missing Secret would not be a fault of the spec.
+      pikaCluster("demo", { ...SMALL, tls: { mode: "Disabled" }, backup: { url: "s3://b", schedule: "0 3 * * *" } }),
       pikaTable("orders", { slots: 1, users: [user("ann"), user("bob")] }),
     ]);
     await place.ready("pikatables", "orders");
