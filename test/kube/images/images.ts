@@ -95,9 +95,11 @@ function putPython(root: string): void {
   const script =
     "import os, redis, sys; print(sys.executable, os.path.dirname(os.__file__), redis.__path__[0], sep='\\n')";
   const printed = execFileSync(join(folderOf("python"), "venv/bin/python"), ["-c", script], { encoding: "utf8" });
-  const [linked = "", library = "", client = ""] = printed.split("\n");
-  // Python finds its library from the real path of its program.
-  const program = realpathSync(linked);
+  // Python finds its standard library from the real path of its program, and so may the loader find shared libraries.
+  const [program = "", library = "", client = ""] = printed
+    .trimEnd()
+    .split("\n")
+    .map((path) => realpathSync(path));
   putProgram(root, program, program);
   mkdirSync(join(root, "usr/local/bin"), { recursive: true });
   symlinkSync(program, join(root, "usr/local/bin/python"));
