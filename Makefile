@@ -74,7 +74,7 @@ test-tools: install ## install, once a machine, the programs that the longer tes
 	@test/support/install-tools.sh redis-server redis-cli:redis-tools redis-benchmark:redis-tools faketime \
 	  chromium prometheus promtool:prometheus containerd runc /usr/lib/cni/bridge:containernetworking-plugins \
 	  nft:nftables ip:iproute2 nsenter:util-linux setpriv:util-linux openssl \
-	  gcc /usr/include/stdio.h:libc6-dev /usr/include/fuse3:libfuse3-dev mkfs.ext4:e2fsprogs losetup:mount strace \
+	  /usr/include/stdio.h:libc6-dev /usr/include/fuse3:libfuse3-dev mkfs.ext4:e2fsprogs losetup:mount strace \
 	  fish zsh
 	@$(NODE) test/kube/build-tools.ts
 	@$(NODE) test/releases/released-packages.ts

@@ -5,11 +5,11 @@ import { createHash } from "node:crypto";
 import { cpSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { cacheFolder } from "../support/conda.ts";
+import { GO, isMet, JAVA, type Prerequisite, PYTHON, RUST } from "../support/runner/prerequisites.ts";
 
 /** The prerequisites and the commands that build a folder of programs. */
 export interface Recipe {
-  /** The tools that the machine must already have, and a shell command that fails without them. */
-  readonly needs: readonly [what: string, probe: string];
+  readonly needs: Prerequisite;
   /** The shell commands of the build. A command runs again when a file that matches its pattern has changed. */
   readonly steps: readonly (readonly [files: RegExp, command: string])[];
 }
@@ -26,8 +26,10 @@ export const TOOLCHAINS = {
     launcher: [process.execPath],
   },
   python: {
-    needs: ["Python 3.10 or later with venv (Debian: python3-venv)", "python3 -c 'import venv, ensurepip'"],
-    steps: [[/requirements/, "python3 -m venv venv && venv/bin/pip install -q --no-compile -r requirements.txt"]],
+    needs: PYTHON,
+    steps: [
+      [/requirements/, "python3 -m venv --clear venv && venv/bin/pip install -q --no-compile -r requirements.txt"],
+    ],
     launcher: ["venv/bin/python", "-u"],
   },
   ruby: {
@@ -36,20 +38,20 @@ export const TOOLCHAINS = {
     launcher: ["ruby"],
   },
   go: {
-    needs: ["Go 1.26 or later", "command -v go"],
+    needs: GO,
     steps: [[/./, "go build -mod=mod -o bin/ ./..."]],
     launcher: [],
   },
   rust: {
-    needs: ["Rust with cargo", "command -v cargo"],
+    needs: RUST,
     steps: [[/./, "cargo build --quiet --target-dir target"]],
     launcher: [],
   },
   java: {
-    needs: ["a JDK 17 or later and Maven", "command -v javac && command -v mvn"],
+    needs: JAVA,
     steps: [
       [/pom\.xml/, "rm -rf lib && mvn -B -q dependency:copy-dependencies -DoutputDirectory=lib"],
-      [/./, "javac -J-XX:TieredStopAtLevel=1 -proc:none -cp 'lib/*' -d classes *.java"],
+      [/./, "javac -J-XX:TieredStopAtLevel=1 --release 25 -proc:none -cp 'lib/*' -d classes *.java"],
     ],
     // These programs are too short to gain from the JVM's optimizing compiler.
     launcher: ["java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", "classes:lib/*"],
@@ -76,7 +78,7 @@ export function installFolder(
   { source, folder }: { readonly source: string; readonly folder: string },
   say: (text: string) => void,
 ): void {
-  if (spawnSync(needs[1], { shell: true }).status !== 0) throw new Error(`it needs ${needs[0]}`);
+  if (!isMet(needs)) throw new Error(`it needs ${needs[0]}`);
   cpSync(source, folder, { recursive: true });
   const paths = readdirSync(source, { recursive: true, encoding: "utf8" })
     .filter((path) => statSync(join(source, path)).isFile())

@@ -1,6 +1,4 @@
-import java.util.*;
-import java.util.concurrent.*;
-import java.util.stream.*;
+import module java.base;
 import redis.clients.jedis.*;
 import redis.clients.jedis.args.ListDirection;
 import redis.clients.jedis.params.ZRangeParams;
@@ -12,7 +10,7 @@ public class Programs {
   }
 
   static void print(Object... parts) {
-    System.out.println(Arrays.toString(parts));
+    IO.println(Arrays.toString(parts));
   }
 
   /** Writes 100,000 hashes with a TTL in one pipeline, whose replies are read at its end. A second pipeline reads them back. */
@@ -68,12 +66,9 @@ public class Programs {
       }
       return sum;
     };
-    var workers = Executors.newFixedThreadPool(4);
     long done = 0;
-    try {
+    try (var workers = Executors.newFixedThreadPool(4)) {
       for (var result : workers.invokeAll(Collections.nCopies(4, worker))) done += result.get();
-    } finally {
-      workers.shutdown();
     }
     print("done", done, redis.llen("jobs"), redis.llen("running"), redis.lindex("jobs", redis.llen("jobs") / 2));
     long drained = 0;
@@ -90,7 +85,7 @@ public class Programs {
     return builder.build();
   }
 
-  public static void main(String[] args) throws Exception {
+  void main(String[] args) throws Exception {
     try (var redis = connect()) {
       switch (args[0]) {
         case "profile-load" -> profileLoad(redis);

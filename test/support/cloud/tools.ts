@@ -56,7 +56,7 @@ export async function buildTool(name: "volume" | "wire"): Promise<string> {
   const scratch = mkdtempSync(`${program}-`);
   const libraries = name === "volume" ? ["-I/usr/include/fuse3", "-lfuse3", "-lm"] : ["-lm"];
   try {
-    await runTool(["gcc", "-O2", "-o", join(scratch, name), source, ...libraries]);
+    await runTool(["gcc", "-std=c23", "-O2", "-o", join(scratch, name), source, ...libraries]);
     renameSync(join(scratch, name), program);
   } finally {
     rmSync(scratch, { recursive: true });

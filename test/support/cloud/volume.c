@@ -17,13 +17,15 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { QUEUE = 4096, MIN_IOPS = 50, MIN_MEGABYTES = 2 };
+constexpr int QUEUE = 4096;
+constexpr int MIN_IOPS = 50;
+constexpr int MIN_MEGABYTES = 2;
 
 static struct pending {
   fuse_req_t request;
   off_t offset;
   size_t size;
-  int is_write;
+  bool is_write;
   double due;
 } queue[QUEUE];
 static unsigned first, end;
@@ -38,7 +40,7 @@ static double now(void) {
   return time.tv_sec + time.tv_nsec / 1e9;
 }
 
-static void enqueue(fuse_req_t request, off_t offset, size_t size, int is_write) {
+static void enqueue(fuse_req_t request, off_t offset, size_t size, bool is_write) {
   double time = now();
   operations_clock = fmax(operations_clock, time - 0.1) + 1 / iops;
   bytes_clock = fmax(bytes_clock, time - 0.1) + size / 1e6 / megabytes;
@@ -57,23 +59,22 @@ static void answer(struct pending *pending) {
   else fuse_reply_buf(pending->request, bytes, count);
 }
 
-static void on_init(void *data, struct fuse_conn_info *connection) {
+static void on_init(void *, struct fuse_conn_info *connection) {
   connection->max_background = connection->congestion_threshold = QUEUE / 4;
 }
 
-static void on_getattr(fuse_req_t request, fuse_ino_t inode, struct fuse_file_info *file) {
+static void on_getattr(fuse_req_t request, fuse_ino_t, struct fuse_file_info *) {
   struct stat status;
   fstat(image, &status);
   fuse_reply_attr(request, &status, 1e9);
 }
 
-static void on_read(fuse_req_t request, fuse_ino_t inode, size_t size, off_t offset, struct fuse_file_info *file) {
-  enqueue(request, offset, size, 0);
+static void on_read(fuse_req_t request, fuse_ino_t, size_t size, off_t offset, struct fuse_file_info *) {
+  enqueue(request, offset, size, false);
 }
 
-static void on_write(fuse_req_t request, fuse_ino_t inode, const char *bytes, size_t size, off_t offset,
-                     struct fuse_file_info *file) {
-  if (pwrite(image, bytes, size, offset) == (ssize_t)size) enqueue(request, offset, size, 1);
+static void on_write(fuse_req_t request, fuse_ino_t, const char *bytes, size_t size, off_t offset, struct fuse_file_info *) {
+  if (pwrite(image, bytes, size, offset) == (ssize_t)size) enqueue(request, offset, size, true);
   else fuse_reply_err(request, EIO);
 }
 
@@ -95,8 +96,8 @@ static void read_limits(void) {
 int main(int count, char **arguments) {
   struct fuse_args options = FUSE_ARGS_INIT(1, arguments);
   struct fuse_lowlevel_ops operations = {.init = on_init, .getattr = on_getattr, .read = on_read, .write = on_write};
-  struct fuse_session *session = fuse_session_new(&options, &operations, sizeof operations, NULL);
-  struct fuse_buf buffer = {0};
+  struct fuse_session *session = fuse_session_new(&options, &operations, sizeof operations, nullptr);
+  struct fuse_buf buffer = {};
   if (count != 2 || chdir(arguments[1]) || (image = open("image", O_RDWR)) < 0 || fuse_session_mount(session, "device")) {
     perror("volume");
     return 1;
@@ -106,7 +107,7 @@ int main(int count, char **arguments) {
     while (first != end && queue[first % QUEUE].due <= now()) answer(&queue[first++ % QUEUE]);
     double wait = first == end ? 0.1 : fmin(0.1, fmax(0, queue[first % QUEUE].due - now()));
     struct pollfd requests = {fuse_session_fd(session), POLLIN};
-    if (ppoll(&requests, 1, &(struct timespec){0, wait * 1e9}, NULL) <= 0) continue;
+    if (ppoll(&requests, 1, &(struct timespec){0, wait * 1e9}, nullptr) <= 0) continue;
     int received = fuse_session_receive_buf(session, &buffer);
     if (received > 0) fuse_session_process_buf(session, &buffer);
     else if (received != -EINTR) return 0;

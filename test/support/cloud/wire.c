@@ -20,7 +20,8 @@
 #include <unistd.h>
 
 // HEADERS is the size of the virtio-net header and the Ethernet header, with which each packet begins.
-enum { QUEUE = 16384, HEADERS = 10 + 14 };
+constexpr int QUEUE = 16384;
+constexpr int HEADERS = 10 + 14;
 
 static struct direction {
   struct packet {
@@ -39,7 +40,7 @@ static double now(void) {
   return time.tv_sec + time.tv_nsec / 1e9;
 }
 
-static void fail(const char *what) {
+[[noreturn]] static void fail(const char *what) {
   perror(what);
   exit(1);
 }
@@ -62,7 +63,7 @@ static void read_limits(void) {
 static void receive(int tap, struct direction *way) {
   static char buffer[1 << 17];
   for (ssize_t size; (size = read(tap, buffer, sizeof buffer)) > 0;) {
-    int is_full = way->end - way->first == QUEUE || way->busy_until > now() + 0.05;
+    bool is_full = way->end - way->first == QUEUE || way->busy_until > now() + 0.05;
     if (is_full || drand48() * 100 < loss_percent || (mtu && size - HEADERS > mtu)) continue;
     way->busy_until = fmax(way->busy_until, now()) + (megabits ? size * 8 / (megabits * 1e6) : 0);
     char *bytes = memcpy(malloc(size), buffer, size);
@@ -89,7 +90,7 @@ int main(int count, char **arguments) {
   if (count == 3 && unshare(CLONE_NEWNET)) fail("unshare");
   struct pollfd inputs[3] = {{near, POLLIN}, {create_tap(arguments[2]), POLLIN}, {STDIN_FILENO, POLLIN}};
   // Turn off stdin's buffering, because ppoll would not report a line that is already in the buffer.
-  setvbuf(stdin, NULL, _IONBF, 0);
+  setvbuf(stdin, nullptr, _IONBF, 0);
   srand48(getpid());
   dprintf(STDOUT_FILENO, "ready\n");
   while (!((inputs[0].revents | inputs[1].revents) & POLLERR)) {
@@ -99,6 +100,6 @@ int main(int count, char **arguments) {
       if (inputs[i].revents & POLLIN) receive(inputs[i].fd, &directions[i]);
       wait = fmin(wait, deliver(&directions[i], inputs[1 - i].fd));
     }
-    ppoll(inputs, 3, &(struct timespec){0, wait * 1e9}, NULL);
+    ppoll(inputs, 3, &(struct timespec){0, wait * 1e9}, nullptr);
   }
 }

@@ -7,6 +7,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { RUN_RELEASES } from "../../releases/releases.ts";
 import { hasMicromamba, MICROMAMBA_ADVICE } from "../conda.ts";
+import { GCC, GO, isMet, PYTHON } from "./prerequisites.ts";
 
 function succeeds(program: string, ...args: readonly string[]): boolean {
   return spawnSync(program, args, { stdio: "ignore" }).status === 0;
@@ -19,8 +20,7 @@ const lacks = [
     !succeeds("modprobe", "br_netfilter") &&
     "the kernel module br_netfilter (run modprobe br_netfilter as root on the host)",
   !hasMicromamba() && MICROMAMBA_ADVICE,
-  !succeeds("go", "version") && "Go (https://go.dev/dl/)",
-  !succeeds("python3", "-c", "import ensurepip") && "Python 3 with venv (Debian: apt-get install python3-venv)",
+  ...[GCC, GO, PYTHON].map((prerequisite) => !isMet(prerequisite) && prerequisite[0]),
   !succeeds("git", "rev-list", "--no-walk", ...RUN_RELEASES) && "the released commits (git fetch --unshallow)",
 ].filter((lack) => lack !== false);
 
