@@ -7,7 +7,7 @@
  * To update that message, the process exits whenever the reason changes, and Kubernetes restarts it.
  */
 
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { z } from "zod";
 import { type Clock, delay } from "../../../node/base/clock.ts";
@@ -53,12 +53,43 @@ const ASK_AGAIN_MS = 1000;
 export async function prepareMember(options: PrepareMemberOptions, deps: PrepareMemberDeps): Promise<void> {
   const { isBootstrapped, configFile, flags } = options;
   const dataDirectory = textOf(flags, "data-dir");
+  quarantineAbandoned(options, deps);
   const start = chooseStart({ hasLog: hasLog(dataDirectory), isBootstrapped });
   deps.logger.info({ start, dataDirectory }, "chose how to start this etcd member");
+  if (start === "bootstrap") writeAtomically(tokenFileOf(configFile), tokenOf(flags));
   if (start !== "ask") return writeAtomically(configFile, configFileOf(flags));
   const volumeId = readVolumeId(join(dirname(configFile), "etcd-volume.json"), deps.makeVolumeId);
   const members = await askUntilReplaced(options, deps, volumeId);
   writeAtomically(configFile, configFileOf(joining(flags, members)));
+}
+
+/**
+ * Renames the data of a member that has tried to start a new cluster, if its peers have since been adopted as an older one.
+ * That happens if its own volume was lost, and theirs were retained. It could never join them with that data.
+ */
+function quarantineAbandoned(
+  { flags, configFile, isBootstrapped }: PrepareMemberOptions,
+  deps: PrepareMemberDeps,
+): void {
+  const tokenFile = tokenFileOf(configFile);
+  if (!existsSync(tokenFile) || readFileSync(tokenFile, "utf8") === tokenOf(flags)) return;
+  const dataDirectory = textOf(flags, "data-dir");
+  // Before the adoption, it is the retained members whose token differs. They keep their data.
+  if (isBootstrapped && hasLog(dataDirectory)) {
+    const to = `${dataDirectory}-abandoned-${deps.clock.wallMs()}`;
+    renameSync(dataDirectory, to);
+    deps.logger.warn({ to }, "quarantined the data of an etcd cluster that never started");
+  }
+  rmSync(tokenFile);
+}
+
+/** The file with the token of the etcd cluster that this member has helped to start. */
+function tokenFileOf(configFile: string): string {
+  return join(dirname(configFile), "etcd-token");
+}
+
+function tokenOf(flags: EtcdFlags): string {
+  return String(flags["initial-cluster-token"] ?? "");
 }
 
 async function askUntilReplaced(options: PrepareMemberOptions, deps: PrepareMemberDeps, volumeId: string) {

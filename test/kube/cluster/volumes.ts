@@ -73,9 +73,10 @@ export async function tendVolumes(place: Place, claims: readonly Claim[], volume
   }
 }
 
-/** Whether the volume waits for a claim of this name. Kubernetes binds the two by itself. */
+/** Whether the volume waits for a claim of this name, or Kubernetes has begun to bind the two. */
 function isReservedFor({ spec: { claimRef } }: Volume, { metadata }: Claim): boolean {
-  return claimRef?.uid === undefined && claimRef?.name === metadata.name && claimRef.namespace === metadata.namespace;
+  const isNamed = claimRef?.name === metadata.name && claimRef.namespace === metadata.namespace;
+  return isNamed && (claimRef.uid ?? metadata.uid) === metadata.uid;
 }
 
 async function provision({ api, tree, folder }: Place, claim: Claim, node: string): Promise<void> {

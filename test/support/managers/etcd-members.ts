@@ -32,6 +32,8 @@ export class EtcdMembersGround {
   /** Extra etcd flags for every member. */
   readonly #extra: EtcdFlags;
   isBootstrapped = false;
+  /** The token of the cluster, which is its id on Kubernetes. */
+  token = "test";
 
   private constructor(root: string, members: readonly Member[], extra: EtcdFlags) {
     this.#root = root;
@@ -80,7 +82,7 @@ export class EtcdMembersGround {
       "initial-advertise-peer-urls": peerUrl,
       "initial-cluster": this.members.map((one) => `${one.name}=${one.peerUrl}`).join(","),
       "initial-cluster-state": "new",
-      "initial-cluster-token": "test",
+      "initial-cluster-token": this.token,
       "unsafe-no-fsync": true,
       "log-level": "error",
       ...this.#extra,

@@ -512,10 +512,13 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
   const isSpare = (result: TaskResult): boolean => hasStarted && manager.kind === "Leads" && result.kind !== "Fail";
   const { result: replacing, explainsDownPods } = judged.replacement;
   const blocked = ROLES.map((role) => findBlockedSet(observation, role)).find((one) => one !== undefined);
+  const store = judgeStore(observation);
+  const offersAdoption = store.kind !== "Complete" && store.reason === "AdoptionMismatch";
   const results: [TaskName, TaskResult][] = [
     ["statefulsets", blocked ? retry(blocked.reason, blocked.message, BLOCKED_RETRY_MS) : COMPLETE],
-    ["etcd", isSpare(etcd) ? COMPLETE : etcd],
-    ["etcd", judgeStore(observation)],
+    // An etcd member without its old volume cannot become ready before the adoption.
+    ["etcd", isSpare(etcd) || offersAdoption ? COMPLETE : etcd],
+    ["etcd", store],
     ["managers", isSpare(managers) ? COMPLETE : managers],
     ["managers", isMismatch ? waitFor("AdoptionMismatch", mismatch) : availability],
     ["volume replacement", explainsDownPods && managers.kind === "Complete" ? replacing : COMPLETE],

@@ -1,6 +1,7 @@
 /** Tests replacing etcd members that have lost their volumes, with a real etcd of three members and a leading manager. */
 
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { SystemClock } from "../../../../node/base/clock.ts";
 import { ManagerClient } from "../../../../operator/manager/api/client.ts";
@@ -77,6 +78,27 @@ describe.runIf(hasEtcd())("members of a real etcd", () => {
     await ground.kill("m-1");
     await ground.prepare("m-1");
     expect(ids(await waitFor(() => members.list()), true)).toEqual(ids(exchanged, true));
+  }, 90_000);
+
+  test("a member that began a new cluster beside retained members joins them once they are adopted", async () => {
+    await store.commit({ compares: [], writes: [{ kind: "put", key: "/kept", value: Buffer.from("x") }] });
+    await ground.lose("m-0");
+    Object.assign(ground, { isBootstrapped: false, token: "new" });
+    for (const name of ["m-0", "m-1"]) await ground.prepare(name);
+    ground.start("m-0");
+    await waitFor(() =>
+      readdirSync(join(dirname(ground.configFile("m-0")), "etcd/member/wal")).some((file) => file.endsWith(".wal")),
+    );
+    await ground.kill("m-0");
+
+    Object.assign(ground, { isBootstrapped: true, token: "test" });
+    // `prepare` fails if a member asks to be replaced.
+    for (const name of ["m-1", "m-2"]) await ground.prepare(name);
+    await prepareUntilDone("m-0");
+    ground.start("m-0");
+    await ground.allHealthy();
+    await ground.kill("m-1");
+    await waitFor(async () => (await store.get("/kept"))?.value.toString() === "x");
   }, 90_000);
 
   test("a request to replace a member is refused if the member is running, or has already rejoined with the given volume", async () => {

@@ -44,7 +44,7 @@ function plan({ annotation, status, ...over }: Scene) {
   return { ...made, blocker: chooseBlocker(made.outcomes) };
 }
 
-test.each([{}, { annotation: "c".repeat(32) }])(
+test.each([{}, { annotation: "c".repeat(32) }, { pods: [...readyPods("etcd", 2), refusingManager(REFUSAL)] }])(
   "the message offers adoption until the annotation has that id: %j",
   (scene) => {
     const { blocker, clusterId, children } = plan(scene);
