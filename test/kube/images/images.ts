@@ -166,6 +166,8 @@ function putProgram(root: string, program: string, target: string): void {
   const linked = execFileSync("ldd", [program], { encoding: "utf8" });
   const libraries = [...linked.matchAll(/(\/\S+) \(0x/g)].map((match) => match[1] as string);
   for (const library of libraries) put(root, library, library);
+  // The loader needs its cache to find libraries outside the standard folders, such as those of a newer GCC.
+  put(root, "/etc/ld.so.cache", "/etc/ld.so.cache");
   const folder = libraries.map((path) => dirname(path)).find((path) => existsSync(join(path, "libresolv.so.2")));
   if (folder === undefined) return;
   for (const name of NAME_SERVICES) put(root, join(folder, name), join(folder, name));
