@@ -95,7 +95,7 @@ export async function* listLogsBackwards(
   if (oldestMs === undefined) return;
   let last = from;
   let startMs = parseStamp(from ?? "")?.timeMs ?? (await findEnd(store, table, { oldestMs, nearMs, signal }));
-  for (let spanMs = SPAN_MS; ; ) {
+  for (let spanMs = SPAN_MS; ;) {
     startMs = Math.max(startMs - spanMs, 0);
     const after = logKeyBefore(table, startMs);
     const span: ListedLog[] = [];

@@ -148,7 +148,7 @@ export class LogFetcher {
     // With many entries to send, a node answers only the first few slots of a request,
     // and asking for all of them each time would be wasteful.
     let count = MAX_ARCHIVE_SLOTS;
-    for (let at = 0; at < polls.length && backlog.sizeBytes < backlog.limitBytes; ) {
+    for (let at = 0; at < polls.length && backlog.sizeBytes < backlog.limitBytes;) {
       const batch = polls.slice(at, at + count);
       const slots = batch.map((poll) => ({ slot: poll.slot, known: this.#knownOf(poll) }));
       const askedMs = clock.monotonicMs();

@@ -65,7 +65,7 @@ export class LogFollower {
       await this.#round(giveUp);
       // Clients may still be writing, so fetch only up to the time that the leaders have just reported.
       const lastMs = log.most((chain) => chain.nowMs);
-      for (let hasMore = true; hasMore && log.least((chain) => chain.timeMs) < lastMs; ) {
+      for (let hasMore = true; hasMore && log.least((chain) => chain.timeMs) < lastMs;) {
         await delay(clock, 1, giveUp);
         this.#fetcher.pollAllNow();
         hasMore = (await this.#round(giveUp)) || backlog.sizeBytes >= backlog.limitBytes;

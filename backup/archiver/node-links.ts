@@ -131,7 +131,7 @@ export class NodeLinks {
     const receive = async (id: number, replies: Replies<Reply>): Promise<void> => {
       channel.send("archiveCopy", id, ask);
       try {
-        for (let isEnd = false; !isEnd; ) {
+        for (let isEnd = false; !isEnd;) {
           const reply = await replies.next(this.#clock);
           if (reply.kind !== "entries") await take(reply);
           if (reply.kind === "chunk") channel.send("snapshotAck", id, { chunkCount: reply.chunk.number + 1 });

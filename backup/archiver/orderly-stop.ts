@@ -72,7 +72,7 @@ export class OrderlyStop {
     const { clock, links, tables } = this.#deps;
     if (!stop.aborted) await once(stop, "abort", { signal });
     const startMs = clock.monotonicMs();
-    for (let lastStopMs = startMs; links.linkedNodes.size > 0 && tables().length > 0; ) {
+    for (let lastStopMs = startMs; links.linkedNodes.size > 0 && tables().length > 0;) {
       const nowMs = clock.monotonicMs();
       if (links.hasStoppingNode) lastStopMs = nowMs;
       // Assume that the cluster keeps running only if a manager still answers SIGNAL_SKEW_MS after the last stop.

@@ -198,7 +198,7 @@ export class TableArchiver {
    */
   async #keep(signal: AbortSignal): Promise<void> {
     const { clock, links, topology } = this.#context;
-    for (let sent = ""; ; ) {
+    for (let sent = ""; ;) {
       const { stored } = this;
       await delay(clock, KEEP_MS, signal);
       const state = `${stored?.key} ${topology().epoch} ${links.openedCount}`;

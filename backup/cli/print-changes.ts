@@ -81,7 +81,7 @@ class ChangePrinter {
     const reader = new ChangeReader(this.#store, { cursor: await this.#open(), hasArguments });
     this.#save(reader.cursor);
     let checkedMs = Number.NEGATIVE_INFINITY;
-    for (let pauseMs = 0, failureCount = 0; ; ) {
+    for (let pauseMs = 0, failureCount = 0; ;) {
       try {
         const startMs = clock.wallMs();
         const hasPrinted = await this.#printNew(reader);

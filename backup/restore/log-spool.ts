@@ -65,7 +65,7 @@ export class LogSpool {
 
   /** Yields the entries stored under `name` in batches, in the order in which they were added. Do not call `add` while iterating. */
   *read(name: SpoolName): Generator<Buffer[]> {
-    for (let position = 0; position < this.sizeOf(name); ) {
+    for (let position = 0; position < this.sizeOf(name);) {
       const sizeBytes = this.#readAt(name, position, SIZE_BYTES).readUInt32BE();
       const block = this.#readAt(name, position + SIZE_BYTES, sizeBytes);
       position += SIZE_BYTES + sizeBytes;
@@ -119,7 +119,7 @@ export class LogSpool {
 }
 
 function* splitBlock(block: Buffer): Generator<Buffer[]> {
-  for (let at = 0; at < block.length; ) {
+  for (let at = 0; at < block.length;) {
     const bodies: Buffer[] = [];
     while (at < block.length && bodies.length < BATCH_ENTRIES) {
       const end = at + SIZE_BYTES + block.readUInt32BE(at);

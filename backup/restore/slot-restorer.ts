@@ -217,7 +217,7 @@ export class SlotRestorer {
   }
 
   async #writeStored(store: Store, database: number, iterator: StoreIterator): Promise<void> {
-    for (let reading = iterator.next(READ_RECORDS, READ_BYTES); ; ) {
+    for (let reading = iterator.next(READ_RECORDS, READ_BYTES); ;) {
       const entries = await reading;
       if (entries[0] === undefined) return;
       reading = iterator.next(READ_RECORDS, READ_BYTES);

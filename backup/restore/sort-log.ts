@@ -70,7 +70,7 @@ async function spoolLog({ archive, plan, status, isNeeded }: SortJob, spool: Log
 
 /** Moves the cut back until it splits no transaction. Then removes the transactions' links from the spool. */
 export async function lowerCut(cut: Cut, spool: LogSpool, signal: AbortSignal): Promise<void> {
-  for (let isLowered = true; isLowered; ) {
+  for (let isLowered = true; isLowered;) {
     isLowered = false;
     for (const links of spool.read("links")) {
       for (const link of links) isLowered = cut.lower(link) || isLowered;

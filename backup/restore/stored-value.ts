@@ -90,7 +90,7 @@ export function* readLibraries(stored: StoredRecord, pages: PageSource): Generat
   const { tx, argv } = openStoredKey(stored, pages);
   const hash = new Hash();
   hash.open(tx, argv, 1);
-  for (hash.seek(0); hash.next(); ) {
+  for (hash.seek(0); hash.next();) {
     const { name, code } = decodeLibrary(copyOf(hash.element).toString("latin1"), copyOf(hash.value));
     yield { key: stored.key, name, code: Buffer.from(code, "latin1") };
   }

@@ -78,9 +78,9 @@ export async function addPieces(writer: PieceWriter, value: OpenValue): Promise<
   collection.open(value.tx, value.argv, 1);
   const length = collection.count();
   writer.expectedLength = length;
-  for (let position = 0; position < length; ) {
+  for (let position = 0; position < length;) {
     const piece: Buffer[] = [];
-    for (let sizeBytes = 0; position < length && sizeBytes < PIECE_BYTES && piece.length < PIECE_ARGUMENTS - 2; ) {
+    for (let sizeBytes = 0; position < length && sizeBytes < PIECE_BYTES && piece.length < PIECE_ARGUMENTS - 2;) {
       for (const part of read(position++)) {
         piece.push(part);
         sizeBytes += part.length;
@@ -106,9 +106,9 @@ async function addExpiringHash(writer: PieceWriter, value: OpenValue): Promise<v
   const hash = new Hash();
   hash.open(tx, argv, 1);
   hash.seek(0);
-  for (let hasMore = hash.next(); hasMore; ) {
+  for (let hasMore = hash.next(); hasMore;) {
     const fields: { readonly timeMs: number; readonly pair: readonly Buffer[] }[] = [];
-    for (let sizeBytes = 0; hasMore && sizeBytes < PIECE_BYTES && 2 * fields.length < PIECE_ARGUMENTS; ) {
+    for (let sizeBytes = 0; hasMore && sizeBytes < PIECE_BYTES && 2 * fields.length < PIECE_ARGUMENTS;) {
       const [name, text] = [copyOf(hash.element), copyOf(hash.value)];
       fields.push({ timeMs: Math.min(retimeField(hash.readExpiry()), MAX_COMMAND_EXPIRY_MS), pair: [name, text] });
       sizeBytes += name.length + text.length;

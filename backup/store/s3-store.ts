@@ -152,7 +152,7 @@ class S3Store implements ObjectStore {
     call: StoreCall,
   ): AsyncGenerator<ListObjectsV2CommandOutput> {
     const first = { ...query, Bucket: this.#options.bucket, Prefix: this.#options.prefix + folder };
-    for (let token: string | undefined; ; ) {
+    for (let token: string | undefined; ;) {
       const input = token === undefined ? first : { ...first, StartAfter: undefined, ContinuationToken: token };
       const page = await this.#retry("list", call, (send) => this.#client.sdk.send(this.#createListing(input), send));
       // Reject a malformed listing, because retention would draw wrong conclusions from it.

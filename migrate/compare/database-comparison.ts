@@ -103,7 +103,7 @@ export class DatabaseComparison {
     const end = this.#ends[side];
     const pages = new KeyPages(end.server, end.facts);
     const slotsBefore = await patience.insist(() => describeSlots(end));
-    for (let position: ScanPosition = START_OF_PASS; ; ) {
+    for (let position: ScanPosition = START_OF_PASS; ;) {
       const page = await patience.insist(() => pages.read(position));
       if (page === undefined) break;
       if (page.gap !== undefined)

@@ -15,7 +15,7 @@ export async function findFirstMismatch<Item>(
 ): Promise<Mismatch<Item> | undefined> {
   const cursors = mapBoth((side) => new Cursor(sequences[side]));
   const { source, target } = cursors;
-  for (let index = 0; ; ) {
+  for (let index = 0; ;) {
     const left = await askBoth((side) => cursors[side].fill());
     if (left.source === 0 && left.target === 0) return undefined;
     const count = Math.min(left.source, left.target);

@@ -67,7 +67,7 @@ export class FunctionMirror {
     let loaded = await load();
     // Retry as long as each attempt has fewer failures.
     // If a function has moved from library A to B, then B loads only after A is replaced.
-    for (let count = libraries.size; loaded.failures.length > 0 && loaded.failures.length < count; ) {
+    for (let count = libraries.size; loaded.failures.length > 0 && loaded.failures.length < count;) {
       count = loaded.failures.length;
       loaded = await load();
     }

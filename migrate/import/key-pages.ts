@@ -116,7 +116,7 @@ export class KeyPages {
 export async function readFirstKeys(
   read: (position: ScanPosition) => Promise<KeyPage | undefined>,
 ): Promise<readonly Buffer[]> {
-  for (let position: ScanPosition = START_OF_PASS; ; ) {
+  for (let position: ScanPosition = START_OF_PASS; ;) {
     const page = await read(position);
     if (page === undefined || page.keys.length > 0) return page?.keys ?? [];
     position = page.next;

@@ -70,7 +70,7 @@ export class Passes {
   async run(): Promise<void> {
     const { clock, target } = this.#deps;
     let isCheckInDoubt = false;
-    for (let repeatsLeft = MAX_REPEATS; ; ) {
+    for (let repeatsLeft = MAX_REPEATS; ;) {
       const { interruptionCount } = target;
       if (this.#isReplacing) this.#remember(clock.monotonicMs());
       const hasMore = await this.#doPage();

@@ -162,7 +162,7 @@ export class FileKeys {
     let steps = reader.next();
     let isDone = false;
     function* readRow(): Generator<KeyRecord> {
-      for (const limit = cursor.offset + STEP_BYTES; !isDone && cursor.offset < limit; ) {
+      for (const limit = cursor.offset + STEP_BYTES; !isDone && cursor.offset < limit;) {
         let step: ReturnType<typeof steps.next>;
         try {
           step = steps.next();

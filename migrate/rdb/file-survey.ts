@@ -95,7 +95,7 @@ class Surveyor {
 
   async run(): Promise<void> {
     const reader = new RecordReader(this.#cursor, { ...this.survey, database: 0 });
-    for (let steps = reader.next(); ; ) {
+    for (let steps = reader.next(); ;) {
       const step = steps.next();
       if (step.done && step.value.kind === "end") break;
       if (step.done) {

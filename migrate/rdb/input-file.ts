@@ -48,7 +48,7 @@ export class InputFile implements ImportedFile {
 
   /** @throws OperatingError `Unreadable` */
   read(out: Buffer, offset: number): void {
-    for (let at = 0; at < out.length; ) {
+    for (let at = 0; at < out.length;) {
       let count: number;
       try {
         count = readSync(this.#fd, out, at, out.length - at, offset + at);

@@ -190,7 +190,7 @@ class Export {
     let hasGaps = false;
     const hideProgress = progress.show(output);
     try {
-      for (let position: ScanPosition = START_OF_PASS; ; ) {
+      for (let position: ScanPosition = START_OF_PASS; ;) {
         const page = await this.#patience.insist(() => pages.read(position));
         if (page === undefined) break;
         if (page.gap !== undefined) {
@@ -223,7 +223,7 @@ class Export {
       if (outcome === "large") large.push(key);
       else this.#counts[outcome]++;
     };
-    for (let keys = all; keys.length > 0; ) {
+    for (let keys = all; keys.length > 0;) {
       const results = await Promise.allSettled(keys.map(write));
       const errors = results.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
       if (errors.length < keys.length) this.#patience.noteSuccess();

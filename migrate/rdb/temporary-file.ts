@@ -27,7 +27,7 @@ export class TemporaryFile {
   }
 
   read(out: Buffer, offset: number): void {
-    for (let at = 0; at < out.length; ) {
+    for (let at = 0; at < out.length;) {
       at += this.#attempt(() => {
         const count = readSync(this.#fd, out, at, out.length - at, offset + at);
         if (count === 0) throw new Error(`${this.path} was truncated`);
@@ -38,7 +38,7 @@ export class TemporaryFile {
 
   write(bytes: Buffer, offset: number): void {
     assert(this.#isOpen, "a closed file is not written");
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       at += this.#attempt(() => writeSync(this.#fd, bytes, at, bytes.length - at, offset + at));
     }
   }

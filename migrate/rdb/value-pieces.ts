@@ -72,7 +72,7 @@ function* readElements(cursor: FileCursor, layout: CollectionLayout, type: numbe
   };
   for (const batch of readBatches(cursor, layout)) {
     const steps = walk(createReader(batch), element, visit);
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       isDone = steps.next().done === true;
       yield* found.splice(0);
     }
@@ -92,7 +92,7 @@ function* readBatches(cursor: FileCursor, { hasTime, decodeAs, skipItem }: Colle
     cursor.file.read(time, cursor.offset);
     cursor.skip(TIME_BYTES);
   }
-  for (let left = skipItem ? cursor.length() : 1; left > 0; ) {
+  for (let left = skipItem ? cursor.length() : 1; left > 0;) {
     const start = cursor.offset;
     let count = 0;
     for (; count < left && cursor.offset - start < BATCH_BYTES; count++) {
@@ -145,7 +145,7 @@ function* readStrings(cursor: FileCursor, count: number): Generator<Buffer> {
 function* readPack(bytes: Buffer): Generator<Buffer, undefined> {
   const range = new ByteRange();
   range.set(bytes, 0, bytes.length);
-  for (const pack = new Listpack(range); pack.next(range); ) yield viewOf(range);
+  for (const pack = new Listpack(range); pack.next(range);) yield viewOf(range);
 }
 
 function spellScore(score: number): Buffer {

@@ -83,7 +83,7 @@ class RadixSort implements Lane {
       return;
     }
     if (!this.#isAscending) yield* this.#sortByWords(from, to);
-    for (let at = from; at < to; ) {
+    for (let at = from; at < to;) {
       const start = at;
       at = this.#sortShortRuns(at, to);
       const longRunEnd = this.#longRunEnd;

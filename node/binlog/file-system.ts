@@ -162,7 +162,7 @@ export class NodeFileSystem implements FileSystem {
   async writeInBackground(path: string, buf: Buffer, { mode, position = 0, sync }: BackgroundWrite): Promise<void> {
     const file = await open(path, OPEN_FLAGS[mode]);
     try {
-      for (let at = 0; at < buf.length; )
+      for (let at = 0; at < buf.length;)
         at += (await file.write(buf, at, buf.length - at, mode === "append" ? null : position + at)).bytesWritten;
       if (sync) await file.datasync();
     } finally {

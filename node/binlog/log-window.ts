@@ -64,7 +64,7 @@ export class LogWindow {
   /** Whether all of `extent` is in memory, some of it is still loading, or some of it has not been requested. */
   stateOf({ segment, start, end }: Extent): "loaded" | "loading" | "missing" {
     let isLoaded = true;
-    for (let at = start; at < end; ) {
+    for (let at = start; at < end;) {
       const piece = this.find(segment, at);
       if (piece === undefined) return "missing";
       isLoaded &&= piece.isLoaded;
@@ -76,7 +76,7 @@ export class LogWindow {
   /** Returns a copy of an extent that is loaded, for a record that spans several pieces. */
   join({ segment, start, end }: Extent): Buffer {
     const joined = Buffer.allocUnsafe(end - start);
-    for (let at = start; at < end; ) {
+    for (let at = start; at < end;) {
       const piece = this.find(segment, at);
       assert(piece?.isLoaded === true, "only loaded pieces are joined");
       at += piece.buf.copy(joined, at - start, at - piece.start);
@@ -91,7 +91,7 @@ export class LogWindow {
   load({ segment, start, end }: Extent, isNeeded: (piece: Piece) => boolean): number {
     const writtenEnd = Math.min(end, segment.sizeBytes);
     let requestedBytes = 0;
-    for (let at = start; at < writtenEnd; ) {
+    for (let at = start; at < writtenEnd;) {
       let piece = this.find(segment, at);
       if (piece === undefined) {
         const later = this.#pieces.filter((other) => other.segment === segment && other.start > at);

@@ -216,7 +216,7 @@ class Recovery {
     this.#index.addSegment(segment);
     this.#noteDurable(header.durable);
     const view = viewOf(bytes);
-    for (let at = SEGMENT_HEADER_BYTES; at < bytes.length; ) {
+    for (let at = SEGMENT_HEADER_BYTES; at < bytes.length;) {
       const end = recordEnd(bytes, view, at);
       if (end === undefined) return at;
       if (bytes[at + RECORD_HEADER_BYTES] === KIND_GROUP_BEGIN && !hasGroupEnd(bytes, view, end)) return at;

@@ -40,7 +40,7 @@ export async function checkSegment(
   await load(0, SEGMENT_HEADER_BYTES, 0);
   if (decodeSegmentHeader(part.subarray(0, SEGMENT_HEADER_BYTES), path) === undefined)
     throw corruptRecordError(path, 0);
-  for (let record = SEGMENT_HEADER_BYTES; record < sizeBytes; ) {
+  for (let record = SEGMENT_HEADER_BYTES; record < sizeBytes;) {
     if (record + RECORD_HEADER_BYTES > end) await load(record, RECORD_HEADER_BYTES, record);
     const recordEnd = record + RECORD_HEADER_BYTES + part.readUInt32BE(record - start);
     const expected = part.readUInt32BE(record - start + 4);

@@ -23,14 +23,7 @@ export const DEBUG_RECORD = { sizeBytes: 100, source: 16, line: 20 } as const;
 type Names<Prefix extends string, Name extends string> = `${Prefix}${Name}`;
 type Stack = "gettop" | "settop" | "checkstack" | "pushvalue" | "insert" | "remove" | "replace" | "concat";
 type Reading =
-  | "type"
-  | "isnumber"
-  | "tonumber"
-  | "toboolean"
-  | "tolstring"
-  | "topointer"
-  | "touserdata"
-  | "tocfunction";
+  "type" | "isnumber" | "tonumber" | "toboolean" | "tolstring" | "topointer" | "touserdata" | "tocfunction";
 type Pushing = "pushnil" | "pushnumber" | "pushboolean" | "pushlstring" | "pushlightuserdata" | "pushcclosure";
 type Tables = "createtable" | "rawget" | "rawgeti" | "rawset" | "rawseti" | "next";
 type Objects = "getmetatable" | "setmetatable" | "setfenv" | "newthread" | "newuserdata" | "xmove";

@@ -88,7 +88,7 @@ export function changeBody(body: Buffer, { prologue, inLoops, callee }: BodyChan
     copiedEnd = at;
   };
   insert(reader.at, prologue);
-  for (let at = reader.at; at < body.length; ) {
+  for (let at = reader.at; at < body.length;) {
     const opcode = body[at++] as number;
     let numberCount = NUMBER_COUNTS[opcode] as number;
     if (opcode === CALL || opcode === BRANCH_TABLE) {

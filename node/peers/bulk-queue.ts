@@ -69,7 +69,7 @@ export class BulkQueue {
   /** Moves the next frames into `out`. Stops once `out` holds `partBytes`, or no message `isReady`. */
   takeFrames(out: FrameWriter, smallBytesWritten: number, partBytes: number): void {
     const turns = this.#turns;
-    for (let idleCount = 0; out.length < partBytes && idleCount < turns.length; ) {
+    for (let idleCount = 0; out.length < partBytes && idleCount < turns.length;) {
       const flow = turns[0] as Flow;
       const mayWrite = this.#mayWrite(flow, smallBytesWritten);
       idleCount = mayWrite ? 0 : idleCount + 1;

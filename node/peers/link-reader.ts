@@ -141,7 +141,7 @@ export class LinkReader {
   #join(): void {
     const joins = this.#joins;
     const endMs = this.#clock.monotonicMs() + TURN_READ_MS;
-    for (let bytes = 0; bytes < TURN_READ_BYTES && !joins.isEmpty && this.#taker.isTaking(); ) {
+    for (let bytes = 0; bytes < TURN_READ_BYTES && !joins.isEmpty && this.#taker.isTaking();) {
       bytes += joins.stepBytes;
       const message = joins.step();
       if (message !== undefined) this.#taker.take(message);

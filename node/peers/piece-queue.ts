@@ -87,7 +87,7 @@ export class PieceQueue {
   }
 
   #copy(pieces: readonly Buffer[], out: FrameWriter, sizeBytes: number): void {
-    for (let leftBytes = sizeBytes; leftBytes > 0; ) {
+    for (let leftBytes = sizeBytes; leftBytes > 0;) {
       const piece = pieces[this.#pieceIndex] as Buffer;
       const end = Math.min(piece.length, this.#pieceOffset + leftBytes);
       out.raw(piece, this.#pieceOffset, end);

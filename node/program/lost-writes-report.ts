@@ -105,7 +105,7 @@ function reportFile(
   try {
     const [header, argv, isKeys] = [new EntryHeader(), new Argv(), KEYS_NAME.test(path)];
     const sizeBytes = file.sizeBytes();
-    for (let offset = 0; offset < sizeBytes; ) {
+    for (let offset = 0; offset < sizeBytes;) {
       const body = readBody(file, { path, offset, sizeBytes });
       if (!isWellFormedEntry(body, { header, argv })) throw damaged(path, offset, "holds no entry");
       readHeaderOf(body, header);

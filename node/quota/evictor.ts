@@ -151,7 +151,7 @@ export class Evictor {
     await this.#pace.nextSlice();
     const isStale = this.coldness === 0 || clock.monotonicMs() - this.#sampledMs > SAMPLE_LIFE_MS;
     if (this.#wantsSample || isStale) await this.#sample();
-    for (let fruitlessCount = 0; ledger.excessBytes > 0 && !this.#isPaused; ) {
+    for (let fruitlessCount = 0; ledger.excessBytes > 0 && !this.#isPaused;) {
       if (!this.#search.hasVictims) {
         if (fruitlessCount === MAX_FRUITLESS_SAMPLES || !(await this.#sample())) return this.#noteFailure();
         if (this.#search.hasVictims || !this.#search.isCutShort) fruitlessCount++;
@@ -207,7 +207,7 @@ export class Evictor {
     for (const group of Map.groupBy(victims, ({ slot, database }) => `${slot} ${database}`).values()) {
       const loads = this.#world.shards.openMissLoads(this.#owner.table, "eviction");
       try {
-        for (let left: readonly Victim[] = group; left.length > 0 && !this.#isPaused; )
+        for (let left: readonly Victim[] = group; left.length > 0 && !this.#isPaused;)
           left = await this.#delete(left, loads);
       } finally {
         loads.close();

@@ -175,7 +175,7 @@ export class Throttle {
     this.#waitedMs += this.#waiting.size * (nowMs - this.#roundMs);
     this.#budget.advance(nowMs);
     // Repeat while tokens are left, because a closed connection returns its grant unused.
-    for (let leftCount = Math.min(ROUND_CLIENTS, this.#waiting.size); leftCount > 0 && this.#budget.available > 0; ) {
+    for (let leftCount = Math.min(ROUND_CLIENTS, this.#waiting.size); leftCount > 0 && this.#budget.available > 0;) {
       leftCount -= this.#grant(Math.min(leftCount, this.#budget.available));
     }
     if (this.#waiting.size > 0) this.#scheduleRound();

@@ -11,7 +11,7 @@ export class ChunkQueue {
   /** Copies the chunk. */
   push(chunk: Buffer): void {
     this.sizeBytes += chunk.length;
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (this.#lastBytes === BLOCK_BYTES) {
         this.#blocks.push(Buffer.allocUnsafeSlow(BLOCK_BYTES));
         this.#lastBytes = 0;

@@ -92,7 +92,7 @@ export class Conversion {
   async #copyEntries(source: LevelReader, target: Store): Promise<void> {
     const iterator = source.iterate(ALL_KEYS);
     const totalBytes = Math.max(1, await source.approximateSize(ALL_KEYS));
-    for (let entries = await iterator.next(SLICE_ENTRIES, SLICE_BYTES); entries.length > 0; ) {
+    for (let entries = await iterator.next(SLICE_ENTRIES, SLICE_BYTES); entries.length > 0;) {
       const batch = target.newBatch();
       for (const { key, value } of entries) batch.put(key, value);
       this.#deps.onIterated?.(entries.length, batch.sizeBytes);

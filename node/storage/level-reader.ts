@@ -57,7 +57,7 @@ export class LevelReader {
     const iterator = this.#database.iterator({ gte, lt, highWaterMarkBytes: HIGH_WATER_BYTES });
     const next = async (count: number, maxBytes = Number.POSITIVE_INFINITY): Promise<StoreEntry[]> => {
       const entries: StoreEntry[] = [];
-      for (let sizeBytes = 0; entries.length < count && sizeBytes < maxBytes; ) {
+      for (let sizeBytes = 0; entries.length < count && sizeBytes < maxBytes;) {
         const slice = await this.#convert("reading a range", iterator.nextv(count - entries.length));
         if (slice.length === 0) break;
         for (const [key, value] of slice) {

@@ -96,7 +96,7 @@ export class FrameWriter extends ByteWriter {
   pieces(minBytes: number): Buffer[] {
     const pieces: Buffer[] = [];
     let from = 0;
-    for (let at = 0; at < this.length; ) {
+    for (let at = 0; at < this.length;) {
       at += FRAME_HEADER_BYTES + this.buf.readUInt32BE(at);
       if (at - from < minBytes && at < this.length) continue;
       pieces.push(this.buf.subarray(from, at));

@@ -15,7 +15,7 @@ export async function* splitLines(chunks: AsyncIterable<Buffer>, maxBytes = MAX_
     return line;
   };
   for await (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const found = chunk.indexOf(LF, at);
       const end = found < 0 ? chunk.length : found;
       const kept = chunk.subarray(at, Math.min(end, at + maxBytes - sizeBytes));

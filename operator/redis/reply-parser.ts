@@ -107,7 +107,7 @@ export class ReplyParser<Part = Reply> {
 
   /** Parses the next chunk. Replies may share memory with `chunk`. @throws OperatingError `NotRedis` */
   push(chunk: Buffer): void {
-    for (let at = 0; at < chunk.length; )
+    for (let at = 0; at < chunk.length;)
       at = this.#bulkLeft > 0 ? this.#readBulk(chunk, at) : this.#readCommon(chunk, at) || this.#readLine(chunk, at);
   }
 

@@ -16,7 +16,7 @@ const SLOTS = 16;
 async function writeSteadily(write: (count: number) => Promise<unknown>) {
   const errors: string[] = [];
   const waitsMs: number[] = [];
-  for (const endMs = clock.monotonicMs() + LOAD_MS; clock.monotonicMs() < endMs; ) {
+  for (const endMs = clock.monotonicMs() + LOAD_MS; clock.monotonicMs() < endMs;) {
     const startMs = clock.monotonicMs();
     await write(waitsMs.length).catch((error) => errors.push(messageOf(error)));
     waitsMs.push(Math.round(clock.monotonicMs() - startMs));

@@ -71,7 +71,7 @@ export function deleteText(tx: Transaction, key: string): void {
 /** Returns the key and the first value bytes of every record, in hash order. The scan stops and resumes every `count` records. */
 export function scanAll(tx: Transaction, count = Number.POSITIVE_INFINITY): [string, string][] {
   const found: [string, string][] = [];
-  for (let from = 0; from >= 0; ) {
+  for (let from = 0; from >= 0;) {
     let left = count;
     from = tx.scanRecords(from, (key, value) => {
       found.push([
@@ -108,7 +108,7 @@ export function inHashOrder(
 /** Returns a line `key type expiry` for each key in the span, in key order. The scan stops and resumes every `count` keys. */
 export function scanInOrder(tx: Transaction, span = ALL_KEYS, count = Number.POSITIVE_INFINITY): string[] {
   const found: string[] = [];
-  for (let rest: KeySpan | undefined = span; rest !== undefined; ) {
+  for (let rest: KeySpan | undefined = span; rest !== undefined;) {
     let left = count;
     rest = tx.scanKeys(rest, (key, type, endMs) => {
       expect(left).toBeGreaterThan(0);

@@ -182,7 +182,7 @@ const pieceSizes = fc.array(fc.oneof(...[3, 50, 100_000].map((max) => fc.integer
 /** Cuts `bytes` into copies whose sizes cycle through `sizes`. Every 500th piece is long, which bounds the number of pieces. */
 function cut(bytes: Buffer, sizes: readonly number[]): Buffer[] {
   const pieces: Buffer[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const size = pieces.length % 500 === 499 ? 60_000 : (sizes[pieces.length % sizes.length] as number);
     pieces.push(Buffer.from(bytes.subarray(at, at + size)));
     at += size;

@@ -96,7 +96,7 @@ export class TableLog {
     const chain = this.chains[slot] as SlotChain;
     if (from.index !== chain.position.index) chain.rewind(from);
     if (chain.sinceMs === 0) this.#isOpen = false;
-    for (let start = 0; start < entries.length; ) {
+    for (let start = 0; start < entries.length;) {
       const { term } = headerOf(entries[start] as Buffer);
       const isLater = (entry: Buffer) => headerOf(entry).term > term;
       const end = isLater(entries.at(-1) as Buffer) ? entries.findIndex(isLater) : entries.length;

@@ -203,7 +203,7 @@ export class ArchiveFeed implements ChangeFeed {
    */
   async #confirmForever(): Promise<void> {
     const { clock } = this.#deps;
-    for (let dueMs = 0; ; ) {
+    for (let dueMs = 0; ;) {
       await delay(clock, POLL_MS, this.#stopping.signal);
       await this.confirmSource();
       if (this.#isScanning || !this.#reads.needsConfirmation || clock.monotonicMs() < dueMs) continue;

@@ -67,7 +67,7 @@ async function takeBackup(
 ): Promise<void> {
   const slowMs = clock.monotonicMs() + SLOW_MS;
   // Poll by calling `createBackup` again. For a repeated request, it only returns the backup's state.
-  for (let backup = await managers.createBackup(request); backup.state !== "ready"; ) {
+  for (let backup = await managers.createBackup(request); backup.state !== "ready";) {
     const cause = backup.problem?.message ?? "the source's archiver has not stored a backup yet; see `pika status`";
     if (backup.state === "failed") throw new OperatingError("BackupFailed", cause);
     const isSlow = clock.monotonicMs() >= slowMs;

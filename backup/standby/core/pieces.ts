@@ -18,7 +18,7 @@ export class PieceCutter {
     const length = Buffer.allocUnsafe(LENGTH_BYTES);
     length.writeUInt32BE(body.length);
     for (const bytes of [length, body]) {
-      for (let offset = 0; offset < bytes.length; ) {
+      for (let offset = 0; offset < bytes.length;) {
         if (this.#sizeBytes === MAX_PIECE_BYTES) yield this.take();
         this.#reserve(bytes.length - offset);
         const copiedBytes = bytes.copy(this.#piece, this.#sizeBytes, offset);

@@ -153,7 +153,7 @@ export class CutPlanner {
    */
   async #advance(poll: Poll): Promise<Plan> {
     const { standing, finder, signal, limitMs, end } = poll;
-    for (let floorMs = Math.max(standing.timeMs, finder.startMs); ; ) {
+    for (let floorMs = Math.max(standing.timeMs, finder.startMs); ;) {
       const choice = await finder.choose({ floorMs, limitMs }, { signal });
       if (end !== undefined && !(await isBeforeEnd(poll, choice, end))) return planEnd(poll, end);
       const aheadMs = await findAheadMs(poll, choice, floorMs);

@@ -153,7 +153,7 @@ export class GoalPlaces {
   async findFillMs(place: MomentPlace, positions: Standing["positions"], call: StoreCall): Promise<number> {
     const { store, folder, cache } = this.#log;
     let header: LogHeader = await cache.header(place.logKey, call);
-    for (let limitMs = place.timeMs; ; ) {
+    for (let limitMs = place.timeMs; ;) {
       const newer = header.slots.filter(({ base }, slot) => base.index > (positions[slot]?.index ?? 0));
       const beforeMs = newer.reduce((least, { base }) => Math.min(least, base.timeMs), limitMs + 1) - 1;
       const earlier = beforeMs < limitMs ? await findLastLog(store, { folder, timeMs: beforeMs }, call) : undefined;

@@ -118,7 +118,7 @@ export async function compareNames(deps: CensusDeps): Promise<Check> {
 async function checkSide(side: Side, database: number, deps: CensusDeps): Promise<Check> {
   const { keyspaces, patience, failures, signal } = deps;
   const keyspace = keyspaces.at(database);
-  for (let position: ScanPosition = START_OF_PASS; ; ) {
+  for (let position: ScanPosition = START_OF_PASS; ;) {
     signal.throwIfAborted();
     const page = await patience.insist(() => keyspace.readPage(side, position));
     if (page === undefined) return PASSED;

@@ -24,7 +24,7 @@ export class SharedPatience {
    * Other successful calls do not reset it, because they may have gone to a different, healthy server.
    */
   async #retry<Result>(work: () => Promise<Result>, firstError: unknown): Promise<Result> {
-    for (let error = firstError; ; ) {
+    for (let error = firstError; ;) {
       if (codeOf(error) !== "Interrupted") throw error;
       this.#pause ??= this.#patience.waitAfter(error).finally(() => {
         this.#pause = undefined;

@@ -103,7 +103,7 @@ export function nameOf(id: string): KeyName {
 
 function readChunk({ bytes, usedBytes }: Chunk, firstRound: number): KeyName[] {
   const names: KeyName[] = [];
-  for (let at = 0; at < usedBytes; ) {
+  for (let at = 0; at < usedBytes;) {
     const end = at + HEADER_BYTES + bytes.readUInt32LE(at + 8);
     if (bytes.readUInt32LE(at) >= firstRound) {
       names.push({ key: bytes.subarray(at + HEADER_BYTES, end), database: bytes.readUInt32LE(at + 4) });

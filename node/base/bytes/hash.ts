@@ -21,7 +21,7 @@ export function hash32(key: HashKey, buf: Uint8Array, start: number, end: number
   const whole = start + (length & ~3);
   let at = start;
   let tail = 0;
-  for (let finalRounds = 0; ; ) {
+  for (let finalRounds = 0; ;) {
     let m = 0;
     if (at < whole) {
       m =

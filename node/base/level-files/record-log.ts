@@ -82,7 +82,7 @@ async function findDamagedRecord(path: string): Promise<number | undefined> {
 function* readRecords(log: Buffer): Generator<LogRecord> {
   for (let start = 0; start < log.length; start += BLOCK_BYTES) {
     const block = log.subarray(start, start + BLOCK_BYTES);
-    for (let at = 0; at + HEADER_BYTES <= block.length; ) {
+    for (let at = 0; at + HEADER_BYTES <= block.length;) {
       const length = block.readUInt16LE(at + 4);
       const end = at + HEADER_BYTES + length;
       const state = isValid(block, at, length) ? "valid" : isTorn(block, at, length) ? "torn" : "damaged";

@@ -46,7 +46,7 @@ export async function verifyTable({ path, sizeBytes }: LevelTable): Promise<Dama
     let part = { start: 0, end: 0 };
     for (const block of await listBlocks(file, sizeBytes)) {
       let crc = 0;
-      for (let at = block.start; ; ) {
+      for (let at = block.start; ;) {
         if (at < part.start || at + CHECKSUM_BYTES > part.end) {
           part = { start: at, end: Math.min(sizeBytes, at + into.length) };
           await readFully(file, into.subarray(0, part.end - at), at);

@@ -75,7 +75,7 @@ export class ReplicaWaits {
     const { slots = [LED_SLOTS], signal, timeoutMs } = question;
     const endMs = clock.monotonicMs() + (timeoutMs || Number.POSITIVE_INFINITY);
     const mayBeLost = () => [...slots].some((slot) => routes.takeoverEpoch(table.id, slot) > writeEpoch);
-    for (let asked = question; table.exists && !mayBeLost(); ) {
+    for (let asked = question; table.exists && !mayBeLost();) {
       const { epoch } = routes;
       const counts = await this.#askLeaders(table, asked);
       if (mayBeLost()) break;

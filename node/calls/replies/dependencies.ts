@@ -125,7 +125,7 @@ export class TurnDependencies {
 
   #firstFrom(start: number): number {
     let low = 0;
-    for (let high = this.#usedCount / 3; low < high; ) {
+    for (let high = this.#usedCount / 3; low < high;) {
       const middle = (low + high) >>> 1;
       if ((this.#numbers[3 * middle] as number) < start) low = middle + 1;
       else high = middle;

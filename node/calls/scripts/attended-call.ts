@@ -98,7 +98,7 @@ export class AttendedCall {
 
   async attend(first: ScriptNeed): Promise<void> {
     try {
-      for (let need: ScriptNeed | undefined = first; need !== undefined; ) {
+      for (let need: ScriptNeed | undefined = first; need !== undefined;) {
         need = (await this.#meet(need)) ?? (await this.#tryAgain());
       }
     } catch (thrown) {

@@ -83,7 +83,7 @@ export class SlicedCall implements Slices {
     const { clock } = this.#deps;
     const reply = this.#reply;
     reply.begin();
-    for (let index = 0; index < this.#steps.length; ) {
+    for (let index = 0; index < this.#steps.length;) {
       if (clock.monotonicMs() >= this.endMs) await this.pause();
       const outcome = this.#execute(index);
       if (outcome === UNFINISHED) await this.pause();

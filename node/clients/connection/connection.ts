@@ -56,14 +56,7 @@ const UNBROKEN_INPUT_BYTES = 16 * 1024;
 const SLOW_COMMAND_MS = 0.025;
 
 type State =
-  | "ready"
-  | "untilEmpty"
-  | "untilWoken"
-  | "untilTurnEnd"
-  | "untilShare"
-  | "untilDrained"
-  | "closing"
-  | "closed";
+  "ready" | "untilEmpty" | "untilWoken" | "untilTurnEnd" | "untilShare" | "untilDrained" | "closing" | "closed";
 
 export interface ConnectionDeps {
   readonly dispatcher: Dispatcher;

@@ -286,7 +286,7 @@ export class Output {
     this.#statistics.writeCount++;
     const leftBytes = this.#queuedBytes - PART_BYTES;
     socket.cork();
-    for (let isLast = false; !isLast; ) {
+    for (let isLast = false; !isLast;) {
       const piece = this.#queued.shift() as Buffer;
       this.#queuedBytes -= piece.length;
       isLast = this.#queued.length === 0 || this.#queuedBytes <= leftBytes;

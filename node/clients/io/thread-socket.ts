@@ -247,7 +247,7 @@ export class ThreadSocket extends EventEmitter implements ClientSocket {
   /** Fills a range of the ring with the oldest output. */
   #moveOutput(start: number, end: number): void {
     let doneCount = 0;
-    for (let at = start; at < end; ) {
+    for (let at = start; at < end;) {
       const piece = this.#output[doneCount] as Buffer;
       const stop = Math.min(piece.length, this.#outputOffset + end - at);
       at = copyRange(piece, this.#outputOffset, stop, this.#channel.buf, at);

@@ -57,7 +57,7 @@ export function executeBitfieldRo(context: DataContext): void {
 function readOperations(argv: Argv): Operation[] | string {
   const operations: Operation[] = [];
   let overflow: Overflow = "wrap";
-  for (let at = 2; at < argv.count; ) {
+  for (let at = 2; at < argv.count;) {
     if (isWord(argv, at, OVERFLOW) && at + 1 < argv.count) {
       const named = OVERFLOWS.find(({ word }) => isWord(argv, at + 1, word));
       if (named === undefined) return BAD_OVERFLOW;

@@ -155,7 +155,7 @@ function walkBits(context: DataContext, range: BitRange, visit: (piece: BitPiece
   const maxPieces = part.maxBytes / LEAF_MAX_BYTES;
   let position = first + part.from;
   let measureAt = MEASURED_PIECES;
-  for (let count = 0; position < end && count < maxPieces; ) {
+  for (let count = 0; position < end && count < maxPieces;) {
     // Load only one piece of the string at first, because most BITPOS searches end there. Load the later pieces in batches.
     const maxCount = position === first ? 1 : Math.min(BATCH_PIECES, maxPieces - count);
     const pieces = listPieces(tx, record, { from: position, to: end, maxCount });

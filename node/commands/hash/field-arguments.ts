@@ -98,7 +98,7 @@ export const HSETEX_SYNTAX: FieldSyntax = { width: 2, timeWord: "keepttl", hasCo
 
 export function readFieldOptions(argv: Argv, syntax: FieldSyntax, nowMs: number): FieldOptions | string {
   const options = new FieldOptions();
-  for (let i = 2; i < argv.count; ) {
+  for (let i = 2; i < argv.count;) {
     const next = readOption(argv, i, { options, syntax, nowMs });
     if (typeof next === "string") return next;
     i = next;

@@ -227,14 +227,14 @@ function* printAnswer(printer: Printer, { selections, names }: Answer): Steps {
     const name = names?.[i];
     if (name !== undefined) {
       printMark(printer, i === 0 ? OPEN_OBJECT : COMMA);
-      for (let at = 0; at < name.length; ) at = printer.print(name, at, name.length);
+      for (let at = 0; at < name.length;) at = printer.print(name, at, name.length);
       printMark(printer, COLON);
     }
     if (!isOne) printMark(printer, OPEN_ARRAY);
     for (let position = 0; position < (isOne ? 1 : matches.length); position++) {
       if (position > 0) printMark(printer, COMMA);
       const { start, end } = matches[position] as ByteRange;
-      for (let at = start; at < end; ) {
+      for (let at = start; at < end;) {
         at = printer.print(text, at, end);
         if (printer.sizeBytes > MAX_REPLY_TEXT_BYTES) return;
         if (isPauseDue(printer.sizeBytes - chargedBytes)) yield;

@@ -35,7 +35,7 @@ export function* replyValue(
 ): Steps {
   const counts = isOpening(text[value.start]) ? yield* countItems(text, value) : [];
   let containerIndex = 0;
-  for (let at = value.start; at < value.end; ) {
+  for (let at = value.start; at < value.end;) {
     const start = at++;
     const byte = text[start];
     if (isOpening(byte)) {
@@ -59,7 +59,7 @@ function* countItems(text: Buffer, { start, end }: ByteRange): Steps<Uint32Array
   const counts = new Uint32Array((end - start) >> 1);
   const open: number[] = [];
   let containerCount = 0;
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const byte = text[at];
     const parent = open.at(-1);
     if (isClosing(byte)) open.pop();

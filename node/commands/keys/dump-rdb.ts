@@ -179,7 +179,7 @@ function* dumpExpiringHash({ tx, argv, retimeField = (expireAtMs) => expireAtMs 
   const writer = new RdbWriter(firstMs === 0 ? RDB_TYPE.hash : RDB_TYPE.hashWithExpiries);
   if (firstMs !== 0) writer.fixed(BigInt(firstMs));
   writer.length(hash.count());
-  for (hash.seek(0); hash.nextStored(); ) {
+  for (hash.seek(0); hash.nextStored();) {
     const start = writer.bytes.length;
     const expireAtMs = hash.readExpiry();
     if (expireAtMs === 0 || !isPast(expireAtMs, tx.nowMs)) {

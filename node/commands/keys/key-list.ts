@@ -120,7 +120,7 @@ export function encodeBulk(text: string): string {
 export function readBulks(buf: Buffer, from: number): string[] {
   const text = buf.toString("latin1");
   const bulks: string[] = [];
-  for (let at = from; at < buf.length; ) {
+  for (let at = from; at < buf.length;) {
     const start = text.indexOf("\n", at) + 1;
     const end = start + headerNumber(buf, at);
     bulks.push(text.slice(start, end));
@@ -130,7 +130,7 @@ export function readBulks(buf: Buffer, from: number): string[] {
 }
 
 function* findBulks(buf: Buffer, from: number): Iterable<BufferRange> {
-  for (let at = from; at < buf.length; ) {
+  for (let at = from; at < buf.length;) {
     const start = lineEnd(buf, at);
     const end = start + headerNumber(buf, at);
     yield { buf, start, end };

@@ -101,7 +101,7 @@ function splitRead(argv: Argv, isOfGroup: boolean): KeyByKey {
 /** Returns all bulk strings and doubles of a reply as one flat list. */
 function readTexts(reply: Buffer): Buffer[] {
   const texts: Buffer[] = [];
-  for (let at = 0; at < reply.length; ) {
+  for (let at = 0; at < reply.length;) {
     const type = String.fromCharCode(reply[at] as number);
     let end = lineEnd(reply, at);
     if (type === ",") texts.push(reply.subarray(at + 1, end - 2));

@@ -59,7 +59,7 @@ export class KeyPage {
   /** Adds the keys of a reply of the form `[head, [key…]]`. Returns `head`, which is a cursor or the first key of the next page. */
   #addKeys(reply: Buffer): BufferRange {
     const head = bulkAt(reply, lineEnd(reply, 0));
-    for (let at = lineEnd(reply, head.end + 2); at < reply.length; ) {
+    for (let at = lineEnd(reply, head.end + 2); at < reply.length;) {
       const key = bulkAt(reply, at);
       this.#offer(key);
       at = key.end + 2;

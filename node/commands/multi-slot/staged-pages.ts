@@ -69,7 +69,7 @@ function readStage(tx: Transaction, argv: Argv, index: number): Buffer {
 
 /** Yields each page in the last argument of a PUTPAGES, as its number and a view of its bytes. */
 export function* readPages(pages: Buffer): Generator<[number, Buffer]> {
-  for (let start = PAGE_HEADER_BYTES; start < pages.length; ) {
+  for (let start = PAGE_HEADER_BYTES; start < pages.length;) {
     const end = start + readU48(pages, start - PAGE_HEADER_BYTES + 4);
     assert(end <= pages.length, "a piece has whole pages");
     yield [readU32(pages, start - PAGE_HEADER_BYTES), pages.subarray(start, end)];

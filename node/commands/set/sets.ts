@@ -110,7 +110,7 @@ function replyAll(context: DataContext, all = set): void {
 function readIntegers(all: RedisSet): (number | bigint)[] | undefined {
   if (all.count() > INTSET_MAX_ENTRIES) return undefined;
   const integers: (number | bigint)[] = [];
-  for (all.seek(0); all.next(); ) {
+  for (all.seek(0); all.next();) {
     const integer = parseInteger(all.element.buf, all.element.start, all.element.end);
     if (integer === undefined) return undefined;
     integers.push(integer);
@@ -173,7 +173,7 @@ function* popSeveral(context: DataContext, popped: RedisSet): Steps {
     if (popped.count() <= INTSET_MAX_ENTRIES) replyAll({ ...context, part: WHOLE_REPLY }, popped);
     else {
       reply.set(popped.count());
-      for (popped.seek(0); popped.next(); ) {
+      for (popped.seek(0); popped.next();) {
         replyElement(context, popped);
         if (isPauseDue(element.end - element.start)) yield;
       }

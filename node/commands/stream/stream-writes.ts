@@ -93,7 +93,7 @@ function executeXadd(context: DataContext): string | void {
 
 function readTrimming(argv: Argv, level: number): Trimming | string {
   const trimming = new Trimming(level);
-  for (let at = 2; at < argv.count; ) {
+  for (let at = 2; at < argv.count;) {
     const next = trimming.readOption(argv, at);
     if (typeof next === "string") return next;
     if (next === at) return ERRORS.syntax;

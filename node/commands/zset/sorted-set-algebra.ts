@@ -78,7 +78,7 @@ function readOptions(
   let aggregate: Aggregate = "sum";
   let hasScores = false;
   let limit = 0;
-  for (let i = from; i < argv.count; ) {
+  for (let i = from; i < argv.count;) {
     const rest = argv.count - i;
     if (isWeighted && rest > streams.length && isWord(argv, i, WEIGHTS)) {
       const weights = streams.map((_, k) => readDouble(argv, i + 1 + k));

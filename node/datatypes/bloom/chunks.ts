@@ -98,7 +98,7 @@ export function parseDataChunk(header: FilterHeader, data: Buffer): PageBits[] |
   const pages: PageBits[] = [];
   const end = data.length - WORD_BYTES;
   let previous = -1;
-  for (let at = WORD_BYTES; at < end; ) {
+  for (let at = WORD_BYTES; at < end;) {
     const page = readU32(data, at);
     const offset = Math.max(page * PAGE_BYTES, FILTER_HEADER_BYTES);
     const sizeBytes = Math.min((page + 1) * PAGE_BYTES, header.sizeBytes) - offset;

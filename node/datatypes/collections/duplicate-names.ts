@@ -36,7 +36,7 @@ export class DuplicateNames {
   *hasAny(walkAgain: WalkAgain): Steps<boolean> {
     if (this.#count <= FEW_NAMES && !this.#hasEqualHashes()) return false;
     const hashes = this.#hashes.subarray(0, this.#count).sort();
-    for (let at = 1; at < hashes.length; ) {
+    for (let at = 1; at < hashes.length;) {
       const suspects = new Set<number>();
       for (; at < hashes.length && suspects.size < SUSPECTS_A_PASS; at++) {
         if (hashes[at] === hashes[at - 1]) suspects.add(hashes[at] as number);

@@ -31,7 +31,7 @@ export class InlineHash extends InlineEntries {
   /** Prefixes each value with an expiry of 0 (never). Returns false and changes nothing if the result does not fit. */
   addTimes(): boolean {
     let addedBytes = 0;
-    for (this.rewind(); this.next(); ) {
+    for (this.rewind(); this.next();) {
       const size = this.entryEnd - this.valueStart;
       addedBytes += FIELD_EXPIRY_BYTES + varintSize(size + FIELD_EXPIRY_BYTES) - varintSize(size);
     }
@@ -47,7 +47,7 @@ export class InlineHash extends InlineEntries {
   /** Calls `visit` with the expiry that prefixes each value. It does not change the current entry. */
   visitTimes(visit: (timeMs: number) => void): void {
     const { buf, end } = this;
-    for (let at = this.start; at < end; ) {
+    for (let at = this.start; at < end;) {
       const fieldSize = readVarint(buf, at);
       at += varintSize(fieldSize) + fieldSize;
       const valueSize = readVarint(buf, at);
@@ -62,7 +62,7 @@ export class InlineHash extends InlineEntries {
     const old = new InlineHash();
     old.show(this.buf, this.start, this.end);
     this.clear();
-    for (old.rewind(); old.next(); ) {
+    for (old.rewind(); old.next();) {
       const size = old.entryEnd - old.valueStart - cutBytes + zeroBytes;
       this.insertEntry(this.count, old.buf, old.nameStart, old.nameEnd, varintSize(size) + size);
       let at = writeVarint(this.buf, this.nameEnd, size);

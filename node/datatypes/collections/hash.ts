@@ -270,7 +270,7 @@ export class Hash extends KeyedCollection<InlineHash> {
 
   protected copyToInline(): void {
     const { element, value } = this;
-    for (this.seek(0); this.nextStored(); ) {
+    for (this.seek(0); this.nextStored();) {
       this.inline.append(element.buf, element.start, element.end, value.buf, value.start, value.end);
     }
   }
@@ -368,8 +368,7 @@ export class Hash extends KeyedCollection<InlineHash> {
 
   *#expiredInlineNames(): Generator<Buffer, void> {
     const { element } = this;
-    for (this.seek(0); this.nextStored(); )
-      if (this.isExpired()) yield element.buf.subarray(element.start, element.end);
+    for (this.seek(0); this.nextStored();) if (this.isExpired()) yield element.buf.subarray(element.start, element.end);
   }
 
   #becomeTree(): void {

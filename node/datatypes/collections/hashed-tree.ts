@@ -92,7 +92,7 @@ export class HashedTree {
     const cursor = this.#cursor;
     const { key, value } = cursor;
     const copySome = (): boolean => {
-      for (let sizeBytes = 0; sizeBytes < LEAF_MAX_BYTES; ) {
+      for (let sizeBytes = 0; sizeBytes < LEAF_MAX_BYTES;) {
         sizeBytes += ELEMENT_OVERHEAD_BYTES + value.end - key.start;
         if (isKept(key.buf, key.start + HASH_BYTES, key.end)) {
           const at = appender.begin(key.end - key.start, value.end - value.start);

@@ -281,7 +281,7 @@ export abstract class InlineEntries extends InlineBytes {
   #tagAll(): void {
     if (table.knownCount < this.count) this.#walkTo(this.count);
     table.beginTags();
-    for (this.rewind(); this.next(); ) table.setTag(this.index, this.tagOf(this.buf, this.nameStart, this.nameEnd));
+    for (this.rewind(); this.next();) table.setTag(this.index, this.tagOf(this.buf, this.nameStart, this.nameEnd));
   }
 }
 

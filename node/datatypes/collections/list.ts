@@ -204,7 +204,7 @@ export class List extends Collection {
     this.#tree.create(this.tx);
     this.#appender = new TreeAppender(this.#tree);
     this.isTree = true;
-    for (inline.rewind(); inline.next(); ) this.append(inline.buf, inline.nameStart, inline.nameEnd);
+    for (inline.rewind(); inline.next();) this.append(inline.buf, inline.nameStart, inline.nameEnd);
   }
 
   #showInline(): void {

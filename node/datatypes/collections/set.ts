@@ -84,14 +84,14 @@ export class RedisSet extends KeyedCollection<InlineSet> {
 
   protected copyToInline(): void {
     const { element } = this;
-    for (this.seek(0); this.next(); ) this.inline.append(element.buf, element.start, element.end);
+    for (this.seek(0); this.next();) this.inline.append(element.buf, element.start, element.end);
   }
 
   /** Moves the inline members into a new tree, which stays open for appending. */
   #startTree(): void {
     const { element, tx } = this;
     this.tree.createToAppend(tx, this.mayBuffer);
-    for (this.seek(0); this.next(); ) {
+    for (this.seek(0); this.next();) {
       this.tree.append(hash32(tx.hashKey, element.buf, element.start, element.end), element, NO_VALUE);
     }
     this.isTree = true;

@@ -31,10 +31,10 @@ export function measureLzf(buf: Buffer, start: number, end: number): number {
 /** Unpacks `buf[start, end)` into `out`, which must have the size that `measureLzf` returned. */
 export function unpackLzf(buf: Buffer, start: number, end: number, out: Buffer): void {
   let to = 0;
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const token = buf[at++] as number;
     if (token < 32) {
-      for (const last = at + token; at <= last; ) out[to++] = buf[at++] as number;
+      for (const last = at + token; at <= last;) out[to++] = buf[at++] as number;
       continue;
     }
     const size = (token >>> 5) + (token >>> 5 === 7 ? (buf[at++] as number) : 0) + 2;

@@ -106,7 +106,7 @@ function arcsineExcess(x: number): number {
 /** Returns the index of the largest tabulated angle, up to π/2, whose sine is at most `value`. */
 function findAngleBelow(value: number): number {
   let low = 0;
-  for (let high = LAST_INDEX; high - low > 1; ) {
+  for (let high = LAST_INDEX; high - low > 1;) {
     const middle = (low + high) >>> 1;
     if ((table[4 * middle] as number) <= value) low = middle;
     else high = middle;

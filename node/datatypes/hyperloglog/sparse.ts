@@ -41,7 +41,7 @@ const replacement = Buffer.alloc(5);
  */
 export function mergeSparse(ranks: Uint8Array, buf: Buffer, start: number, end: number): boolean {
   let index = 0;
-  for (let at = start; at < end; ) {
+  for (let at = start; at < end;) {
     const code = buf[at] as number;
     if (at + sizeOfRun(code) > end) return false;
     const behind = index + lengthOfRun(buf, at);

@@ -93,7 +93,7 @@ export class StreamReferences {
     let pendingId = pendingIds.next().value;
     let leftCount = maxCount;
     entries.seek(0);
-    for (let from = 0; from < end && leftCount > 0; ) {
+    for (let from = 0; from < end && leftCount > 0;) {
       const id = readId(cursor.key.buf, cursor.key.start);
       while (pendingId !== undefined && pendingId < id) pendingId = pendingIds.next().value;
       if (pendingId === id) {

@@ -61,7 +61,7 @@ export class BitCombination {
     const source: Source = { record, chunks: [], next: 0 };
     this.#sources.push(source);
     this.sizeBytes = Math.max(this.sizeBytes, size);
-    for (let position = 0; position < size; ) {
+    for (let position = 0; position < size;) {
       if (position > 0) yield;
       for (const piece of listPieces(this.#tx, record, { from: position, to: size, maxCount: LISTED_PIECES })) {
         position = piece.to;

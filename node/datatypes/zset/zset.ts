@@ -326,7 +326,7 @@ export class Zset extends Collection {
 
   protected copyToInline(): void {
     const { element } = this;
-    for (this.seek(0); this.next(); ) this.#inline.append(this.score, element.buf, element.start, element.end);
+    for (this.seek(0); this.next();) this.#inline.append(this.score, element.buf, element.start, element.end);
   }
 
   #takeScoreTree(isThere: boolean): boolean {

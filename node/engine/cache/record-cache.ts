@@ -478,7 +478,7 @@ export class RecordCache {
 
   #giveChunksBack(maxSteps: number, lastRound: number): void {
     const { slab } = this;
-    for (let steps = 0; (this.sizeBytes > this.limitBytes || slab.isCrowded) && steps < maxSteps; ) {
+    for (let steps = 0; (this.sizeBytes > this.limitBytes || slab.isCrowded) && steps < maxSteps;) {
       if (this.compact()) {
         steps += 64;
         continue;

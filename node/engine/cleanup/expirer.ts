@@ -279,7 +279,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     const { space, generation, pace } = search;
     for (let at = 0; at < keys.length; at += GROUP_ENTRIES) {
       const hashes: DatabaseKey[] = [];
-      for (let group = keys.slice(at, at + GROUP_ENTRIES); group.length > 0; ) {
+      for (let group = keys.slice(at, at + GROUP_ENTRIES); group.length > 0;) {
         if (pace.isOver()) await pace.nextSlice();
         if (space.generation !== generation || space.isDropped || this.isStopped) return false;
         if (space.lastingCount > 0) {
@@ -306,7 +306,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
    * The removal makes the hash dirty, so `#expireDirty` finds it again if expired fields remain.
    */
   async #removeFields({ space, pace }: Search, key: DatabaseKey): Promise<void> {
-    for (let total = 0; total < TURN_FIELDS && !this.isStopped; ) {
+    for (let total = 0; total < TURN_FIELDS && !this.isStopped;) {
       if (pace.isOver()) await pace.nextSlice();
       const count = await this.fields?.removeSome(space, key);
       if (count === undefined && !this.#postponed.has(space)) {

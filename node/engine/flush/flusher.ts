@@ -208,7 +208,7 @@ export class Flusher {
    */
   async runOnceOpen(work: () => Promise<void>): Promise<void> {
     const { reads } = this.#deps;
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       await reads.pauseEnd;
       await this.#exclusively(async () => {
         if (reads.pauseEnd !== undefined) return;
@@ -370,7 +370,7 @@ export class Flusher {
   async #flushEach(spaces: readonly SlotSpace[], held: SlotSpace[]): Promise<readonly FlushPart[]> {
     const uncommitted: FlushPart[] = [];
     const { dirty } = this.#deps.cache;
-    for (let at = 0; at < spaces.length; ) {
+    for (let at = 0; at < spaces.length;) {
       await this.#exclusively(async () => {
         if (this.#isFailed || (this.isFull && !(await this.#reopen()))) return;
         const job: FlushPart[] = [];

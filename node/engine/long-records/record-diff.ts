@@ -55,7 +55,7 @@ export function diffRecords(before: Payload, after: Payload, edit: BodyMap): voi
 /** Returns the length of the common prefix of `a` and `b`, up to `limit`. */
 function commonPrefix(a: Buffer, b: Buffer, limit: number): number {
   let length = 0;
-  for (let most = a[0] === b[0] ? limit : 0; most - length > LOOP_BYTES; ) {
+  for (let most = a[0] === b[0] ? limit : 0; most - length > LOOP_BYTES;) {
     const middle = (length + most) >>> 1;
     if (a.compare(b, length, middle, length, middle) === 0) length = middle;
     else most = middle;
@@ -68,7 +68,7 @@ function commonPrefix(a: Buffer, b: Buffer, limit: number): number {
 function commonSuffix(a: Buffer, b: Buffer, limit: number): number {
   const [aEnd, bEnd] = [a.length, b.length];
   let length = 0;
-  for (let most = a[aEnd - 1] === b[bEnd - 1] ? limit : 0; most - length > LOOP_BYTES; ) {
+  for (let most = a[aEnd - 1] === b[bEnd - 1] ? limit : 0; most - length > LOOP_BYTES;) {
     const middle = (length + most) >>> 1;
     if (a.compare(b, bEnd - middle, bEnd - length, aEnd - middle, aEnd - length) === 0) length = middle;
     else most = middle;

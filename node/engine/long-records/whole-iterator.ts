@@ -39,7 +39,7 @@ export class WholeIterator implements StoreIterator {
 
   async next(count: number, maxBytes = Number.POSITIVE_INFINITY): Promise<readonly StoreEntry[]> {
     const found: StoreEntry[] = [];
-    for (let sizeBytes = 0; found.length < count && sizeBytes < maxBytes; ) {
+    for (let sizeBytes = 0; found.length < count && sizeBytes < maxBytes;) {
       if (this.#entriesAhead.length === 0) {
         this.#entriesAhead = (await this.#entries.next(count - found.length, maxBytes - sizeBytes)).toReversed();
       }

@@ -78,7 +78,7 @@ export class IndexBuilder extends BackgroundRounds<IndexBuilderDeps> {
 
   #nextSpaces(): ReadonlySet<SlotSpace> {
     const spaces = new Set<SlotSpace>();
-    for (let count = 0; count < TURN.entryCount && spaces.size < TURN.slotCount; ) {
+    for (let count = 0; count < TURN.entryCount && spaces.size < TURN.slotCount;) {
       const space = this.#turns.next();
       if (space === undefined || spaces.has(space)) break;
       spaces.add(space);

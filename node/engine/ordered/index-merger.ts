@@ -82,7 +82,7 @@ export class IndexMerger extends BackgroundRounds<IndexWorkDeps> {
   #nextSteps(first: SlotSpace): SlotStep[] {
     const steps = new Map<SlotSpace, SlotStep>();
     let leftCount = MERGE_TURN.blockCount * BLOCK.entryCount;
-    for (let space: SlotSpace | undefined = first; space !== undefined && !steps.has(space); ) {
+    for (let space: SlotSpace | undefined = first; space !== undefined && !steps.has(space);) {
       const step = this.#findStep(space);
       if (step !== undefined) steps.set(space, step);
       leftCount -= step?.entryCount ?? 0;

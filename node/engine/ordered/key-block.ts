@@ -151,7 +151,7 @@ export class KeyBlock {
     let out = middle - width;
     for (let i = 0; i < width; i++) leftHalf[i] = order[out + i] as number;
     let left = 0;
-    for (let right = middle; left < width && right < middle + width; ) {
+    for (let right = middle; left < width && right < middle + width;) {
       const one = leftHalf[left] as number;
       const other = order[right] as number;
       if (this.#isBefore(one, other)) {

@@ -53,7 +53,7 @@ export class SourceMerge<Source extends KeySource = KeySource> {
     if (!source.advance()) return;
     const { sources } = this;
     let low = 0;
-    for (let high = sources.length; low < high; ) {
+    for (let high = sources.length; low < high;) {
       const middle = (low + high) >>> 1;
       const other = sources[middle] as Source;
       if ((this.#direction * compareKeys(source.key, other.key) || other.rank - source.rank) < 0) low = middle + 1;

@@ -140,7 +140,7 @@ export class PieceLoader {
   async #read(asked: readonly IndexPiece[]): Promise<void> {
     if (this.#nextTrip?.pieces === asked) this.#nextTrip = undefined;
     try {
-      for (let left = asked; left.length > 0; ) left = await this.#readSteady(left);
+      for (let left = asked; left.length > 0;) left = await this.#readSteady(left);
     } catch (error) {
       if (!isStoreDamage(error)) throw error;
       const unread = asked.filter((piece) => !isRead(piece));

@@ -49,7 +49,7 @@ export class RunWriter {
     const last = this.#last;
     const lastBuf = last.buf;
     let shared = 0;
-    for (const most = Math.min(last.end, end - start); shared < most && lastBuf[shared] === buf[start + shared]; )
+    for (const most = Math.min(last.end, end - start); shared < most && lastBuf[shared] === buf[start + shared];)
       shared++;
     assert(
       shared === last.end || (start + shared < end && (lastBuf[shared] as number) < (buf[start + shared] as number)),

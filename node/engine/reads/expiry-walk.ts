@@ -70,7 +70,7 @@ export class ExpiryWalk {
   /** Walks one range. Returns the position at which it stopped early, or undefined if it reached the range's end. */
   async #walk(stretch: Stretch): Promise<ExpiryPosition | undefined> {
     const { space, gaps, count, goOn } = this.#options;
-    for (let position = stretch.from; ; ) {
+    for (let position = stretch.from; ;) {
       if (this.#takenCount >= count) return position;
       const { from, to } = gaps.nextOpen(position);
       if (from >= stretch.to) return undefined;

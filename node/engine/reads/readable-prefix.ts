@@ -27,7 +27,7 @@ export async function readPrefix(
 ): Promise<ReadablePrefix> {
   const pack = new RecordPack();
   let { gte, lt } = recordRange(start, start.fromHash);
-  for (let step = Math.min(MAX_STEP, limit); step > 0 && pack.count < limit; ) {
+  for (let step = Math.min(MAX_STEP, limit); step > 0 && pack.count < limit;) {
     const entries = await tryRead(store, { gte, lt, limit: step });
     if (entries === undefined) {
       step >>= 1;

@@ -46,7 +46,7 @@ export class RecordPack {
   /** Returns the index of the first record whose hash is at least `hash`, or `count` if there is none. */
   firstFrom(hash: number): number {
     let low = 0;
-    for (let high = this.count; low < high; ) {
+    for (let high = this.count; low < high;) {
       const middle = (low + high) >>> 1;
       if (this.hashAt(middle) < hash) low = middle + 1;
       else high = middle;

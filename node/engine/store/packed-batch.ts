@@ -84,7 +84,7 @@ export function bufferOf(chunk: Uint8Array): Buffer {
 }
 
 export function forEachEntry(chunk: Buffer, visit: EntryVisitor): void {
-  for (let at = 0; at < chunk.length; ) {
+  for (let at = 0; at < chunk.length;) {
     const keyEnd = at + HEADER_BYTES + chunk.readUInt32LE(at);
     const valueBytes = chunk.readUInt32LE(at + 4);
     const valueEnd = valueBytes === DELETE ? undefined : keyEnd + valueBytes;

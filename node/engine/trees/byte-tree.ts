@@ -51,7 +51,7 @@ export class ByteTree extends PageTree {
 
   /** Appends `buf[start, end)` to the string. */
   append(buf: Buffer, start: number, end: number): void {
-    for (let from = start; from < end; ) from = this.#appendSome(buf, from, end);
+    for (let from = start; from < end;) from = this.#appendSome(buf, from, end);
     // Drop the reference to the input, which may be huge. This object outlives the command.
     this.#source = ZEROS;
   }

@@ -76,7 +76,7 @@ export class ListTree extends ElementTree {
     const first = search.isFromEnd ? this.count - 1 : 0;
     const length = Math.min(this.count, search.maxCompared);
     const leaves = this.#makeSweep(search.isFromEnd);
-    for (let comparedCount = 0; comparedCount < length; ) {
+    for (let comparedCount = 0; comparedCount < length;) {
       const from = this.#searchAt(leaves, first + step * comparedCount);
       const { leaf } = this;
       let index = findValue(leaf, search, from);

@@ -101,7 +101,7 @@ export class HotWalk {
   /** Returns the current values of the keys in `records`, as far as they are still cached. */
   reread(space: SlotSpace, records: Buffer): HotRecords {
     const refs: Ref[] = [];
-    for (const input = openWarmRecords(records); input.remaining > 0; ) {
+    for (const input = openWarmRecords(records); input.remaining > 0;) {
       const { database, entry } = readWarmRecord(input);
       const hash = findHash(space, database, entry);
       if (hash === undefined) continue;

@@ -80,7 +80,7 @@ export class WarmIntake {
     if (refusal !== undefined) return refusal;
     const { mark, isNew } = this.#marks.note(space, offer.order);
     if (isNew) this.#room.restart();
-    for (let mayEvict = true; input.remaining > 0; ) {
+    for (let mayEvict = true; input.remaining > 0;) {
       const { at } = input;
       const record = readWarmRecord(input);
       if (this.#accept(offer, record, mark)) continue;

@@ -55,7 +55,7 @@ export class InsightAgent implements Service {
 
   async #pollWhileWatched(): Promise<void> {
     const { agent } = this.#deps;
-    for (let isWatched = true; isWatched; ) {
+    for (let isWatched = true; isWatched;) {
       const reply = await agent.ask("POST", "/v1/insight/poll", {
         schema: insightPollReplySchema,
         body: { nodeId: agent.caller.nodeId },

@@ -70,7 +70,7 @@ export class VictimPool {
    */
   take(sizeBytes: number, maxCount: number, isStill: (victim: Victim) => boolean): Victim[] {
     const taken: Victim[] = [];
-    for (let leftBytes = sizeBytes; leftBytes > 0 && taken.length < maxCount; ) {
+    for (let leftBytes = sizeBytes; leftBytes > 0 && taken.length < maxCount;) {
       const victim = this.#victims.pop();
       if (victim === undefined) break;
       if (!isStill(victim)) continue;

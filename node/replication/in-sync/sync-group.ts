@@ -168,7 +168,7 @@ export class SyncGroup implements Leadership {
   advance(): void {
     const queue = this.#queue;
     const { clock, host, durations } = this.#deps;
-    for (let { sinceMs } = queue; sinceMs !== undefined && queue.firstTurn <= this.#syncedTurn; ) {
+    for (let { sinceMs } = queue; sinceMs !== undefined && queue.firstTurn <= this.#syncedTurn;) {
       const ends = queue.takeCommitted(this.#mayConfirm);
       if (ends === undefined) break;
       durations.add(clock.monotonicMs() - sinceMs);

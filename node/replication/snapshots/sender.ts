@@ -170,7 +170,7 @@ export class SnapshotSender {
    */
   async #offer(source: SnapshotSource): Promise<void> {
     const offers = this.#offers;
-    for (let hasMore = true; hasMore || offers.length > 0; ) {
+    for (let hasMore = true; hasMore || offers.length > 0;) {
       if (hasMore && offers.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) < OFFERED_BYTES) {
         hasMore = await this.#sendOffer(await this.#read(source));
         continue;

@@ -98,7 +98,7 @@ export class CopyReceiver {
 
   #takeWaiting(): SnapshotEntry[] {
     const entries: SnapshotEntry[] = [];
-    for (let sizeBytes = 0; sizeBytes < WRITE_BYTES; ) {
+    for (let sizeBytes = 0; sizeBytes < WRITE_BYTES;) {
       const chunk = this.#waiting.shift();
       if (chunk === undefined) break;
       sizeBytes += chunk.entries.sizeBytes ?? sizeOfEntries(chunk.entries);

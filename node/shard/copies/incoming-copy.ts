@@ -158,7 +158,7 @@ export class IncomingCopy {
    */
   async #takeThrough(lastKey: Buffer | undefined): Promise<readonly SnapshotEntry[]> {
     const taken: SnapshotEntry[] = [];
-    for (let valueBytes = 0; !this.#isAllRead; ) {
+    for (let valueBytes = 0; !this.#isAllRead;) {
       const entry = this.#ahead.at(-1);
       if (entry === undefined) await this.#readAhead();
       else if (lastKey !== undefined && entry.key.compare(lastKey) > 0) break;

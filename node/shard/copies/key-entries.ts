@@ -94,7 +94,7 @@ async function dump(record: StoredRecord, hashKey: HashKey, source: KeySource): 
     );
   }
   await loadPages(record, source, pages);
-  for (const steps = dumpAsRdb(opened); ; ) {
+  for (const steps = dumpAsRdb(opened); ;) {
     const step = steps.next();
     if (step.done) {
       pages.clear();

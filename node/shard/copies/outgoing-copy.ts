@@ -36,7 +36,7 @@ export class OutgoingCopy implements SnapshotSource {
 
   async next(maxBytes: number): Promise<readonly SnapshotEntry[]> {
     const found: SnapshotEntry[] = [];
-    for (let sizeBytes = 0; sizeBytes < maxBytes; ) {
+    for (let sizeBytes = 0; sizeBytes < maxBytes;) {
       if (this.#slice.length === 0) await this.#takeSlice();
       const entry = this.#slice.pop();
       if (entry === undefined) break;

@@ -129,7 +129,7 @@ export class StoredTree {
 
   async *#leavesOfChildren(page: View, height: number): AsyncGenerator<readonly Element[]> {
     const isHole = (child: number): boolean => this.#kind === BYTES && childPage(page, child) === HOLE;
-    for (let child = 0; child < slotCount(page); ) {
+    for (let child = 0; child < slotCount(page);) {
       if (isHole(child)) {
         yield* this.#zeros(childCount(page, child++));
         continue;

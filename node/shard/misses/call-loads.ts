@@ -171,7 +171,7 @@ export class CallLoads {
     const window = this.#node.windowOf(this.#request.table);
     const loads: Promise<void>[] = [];
     let hasMore = true;
-    for (let leftCount = maxReads; leftCount > 0 && !this.#isClosed; ) {
+    for (let leftCount = maxReads; leftCount > 0 && !this.#isClosed;) {
       const chunk: WantedRecord[] = [];
       hasMore = fillChunk(chunk, records);
       if (chunk.length === 0) break;

@@ -78,7 +78,7 @@ export async function replayUpTo(node: ShardNode, slot: ReplayedSlot, limit: () 
   let place: QueuePlace | undefined;
   let readAhead: ReplayReadAhead | undefined;
   try {
-    for (let isJustLoaded = false; !slot.isClosed && state.index < findEnd(); ) {
+    for (let isJustLoaded = false; !slot.isClosed && state.index < findEnd();) {
       // Do not pause right after an entry's body was loaded. Only a weak reference holds it, so it could be garbage-collected.
       if (pace.isOver() && !isJustLoaded) await pace.nextSlice();
       const to = findEnd();

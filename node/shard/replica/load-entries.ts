@@ -9,7 +9,7 @@ export async function readEntries(log: EntrySource, index: number, maxBytes: num
   const bodies: Buffer[] = [];
   // The loader remembers a reader for seconds, so the reader must not refer to the entries.
   const reader = {};
-  for (let leftBytes = maxBytes; ; ) {
+  for (let leftBytes = maxBytes; ;) {
     const { entries, loaded } = readNow(log, { index: index + bodies.length, maxBytes: leftBytes, reader });
     if (entries === undefined) return undefined;
     for (const body of entries) {

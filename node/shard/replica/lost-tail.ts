@@ -97,7 +97,7 @@ export class LostTail {
     let path: string | undefined;
     let isWhole = true;
     const pace = log.createPace("copy");
-    for (let next = from; next < end; ) {
+    for (let next = from; next < end;) {
       if (next > from) await pace.nextSlice();
       await this.#deps.lostWritesQueue.run(async () => {
         signal?.throwIfAborted();

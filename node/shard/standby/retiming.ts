@@ -34,7 +34,7 @@ export async function retime(
   const start = { mode, opensMs: Math.round(clock.wallMs()), keyCount: 0, fieldCount: 0, position: startOf(0) };
   let record: RetimingRecord = stored === undefined ? start : decodeRetiming(stored);
   const wasDone = record.position.database >= DATABASE_COUNT;
-  for (let isOver = wasDone, endMs = clock.monotonicMs() + CALL_MS; !isOver; ) {
+  for (let isOver = wasDone, endMs = clock.monotonicMs() + CALL_MS; !isOver;) {
     if (own.pace.isOver()) await own.pace.nextSlice();
     const before = record;
     const { after, commands } = await own.inspect((data) => {

@@ -46,7 +46,7 @@ export class EntryStream {
    * @throws BadEntries
    */
   *take(bytes: Buffer): Generator<SourceEntry> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const buf = this.#body;
       const sizeBytes = buf === undefined ? LENGTH_BYTES : this.openBytes;
       const end = Math.min(bytes.length, at + sizeBytes - this.#filledBytes);

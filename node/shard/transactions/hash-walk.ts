@@ -58,7 +58,7 @@ export class HashWalk {
       if (tx.recordCount() === 0 && !tx.isApproximate) return -1;
     }
     let hash = fromHash;
-    for (let left = this.#options.count - this.#keyCount; left > 0 && hash >= 0; ) {
+    for (let left = this.#options.count - this.#keyCount; left > 0 && hash >= 0;) {
       if (this.#stepRecords >= STEP_RECORDS) {
         this.#stepRecords = 0;
         yield;

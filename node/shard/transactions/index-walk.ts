@@ -88,7 +88,7 @@ export class IndexWalk {
    */
   *#readPieces(questions: readonly PieceQuestion[]): TableWalk<KeyPiece[] | undefined> {
     const pieces: KeyPiece[] = [];
-    for (let hasMissed = true; hasMissed; ) {
+    for (let hasMissed = true; hasMissed;) {
       hasMissed = false;
       for (const [index, question] of questions.entries()) {
         if (pieces[index] !== undefined) continue;

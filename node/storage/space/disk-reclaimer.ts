@@ -236,7 +236,7 @@ export class DiskReclaimer implements Service {
     const everything = [0, ...sizes.keys(), Number.MAX_SAFE_INTEGER - 1];
     for (const run of chosen === "all" ? [everything] : await findRuns(chosen, measure)) {
       const range = rangeOfRun(run);
-      for (let { gte } = range; gte.compare(range.lt) < 0; ) {
+      for (let { gte } = range; gte.compare(range.lt) < 0;) {
         const lt = await findEndOfStep({ gte, lt: range.lt }, measure);
         if (!this.#mayWrite(stepBytes(await store.fileUse(), liveBytes))) return false;
         await store.compactUnchecked({ gte, lt });

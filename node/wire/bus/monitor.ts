@@ -34,9 +34,7 @@ export type MonitorLine = ValueOf<typeof LINE>;
 const LINES = list(LINE);
 
 export type MonitorMessage =
-  | { readonly kind: "none" }
-  | MonitorInterest
-  | { readonly kind: "lines"; readonly lines: readonly MonitorLine[] };
+  { readonly kind: "none" } | MonitorInterest | { readonly kind: "lines"; readonly lines: readonly MonitorLine[] };
 
 export const monitorCodec: MessageCodec<MonitorMessage> = {
   write(out, message) {

@@ -108,7 +108,7 @@ async function follow(
   const startMs = clock.monotonicMs();
   let { backup, archive } = start;
   let outage: string | undefined;
-  for (let healthyAtMs = startMs; ; ) {
+  for (let healthyAtMs = startMs; ;) {
     const nowMs = clock.monotonicMs();
     const isFailing = archive?.health === "failing" && backup.state === "pending";
     const isWaitingForArchive = backup.recordedMs !== undefined || backup.problem === undefined;

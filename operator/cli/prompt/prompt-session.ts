@@ -74,7 +74,7 @@ export class PromptSession {
     let link = await this.#currentLink(signal);
     try {
       link.send(words);
-      for (let hops = 0; ; ) {
+      for (let hops = 0; ;) {
         const reply = await link.next(signal);
         const [, kind, announced] = (reply.kind === "error" && /^(MOVED|ASK) \d+ (\S*:\d+)$/.exec(reply.text)) || [];
         if (announced !== undefined && !this.#hasTransaction && hops++ < MAX_REDIRECTIONS) {

@@ -95,7 +95,7 @@ export class TableComparison {
     const running = new Map<Promise<void>, readonly Replica[]>();
     this.#silent.clear();
     try {
-      for (let view = first; waiting.size > 0; ) {
+      for (let view = first; waiting.size > 0;) {
         if (this.#deps.clock.monotonicMs() - view.readMs > VIEW_MS) view = await this.#readView(view);
         const busy = new Set([...running.values()].flat().map(({ node }) => node));
         const isFree = (slot: number): boolean => !assignmentOf(view, slot).replicas.some(({ node }) => busy.has(node));

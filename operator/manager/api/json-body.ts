@@ -12,8 +12,7 @@ export const MAX_JSON_DEPTH = 16;
 const UTF8 = new TextDecoder("utf-8", { fatal: true });
 
 export type JsonBody =
-  | { readonly ok: true; readonly value: unknown }
-  | { readonly ok: false; readonly message: string };
+  { readonly ok: true; readonly value: unknown } | { readonly ok: false; readonly message: string };
 
 /** Returns the parsed value, or a message that says why the body is invalid. */
 export function parseJsonBody(body: Buffer): JsonBody {

@@ -307,7 +307,7 @@ export class ApiServer implements Service {
    */
   async #answerAcrossLeaders(request: ProvenRequest): Promise<ApiReply> {
     const { clock, leaderChange } = this.#deps;
-    for (let leftMs = LEADER_WAIT_MS; ; ) {
+    for (let leftMs = LEADER_WAIT_MS; ;) {
       const change = leaderChange();
       const reply = await this.#answer(request);
       if (!("error" in reply.body) || codeOf(reply.body.error) !== "NoLeader" || leftMs <= 0) return reply;

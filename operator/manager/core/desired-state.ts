@@ -54,8 +54,7 @@ export interface DesiredFault {
 }
 
 export type DesiredResult =
-  | { readonly ok: true; readonly state: ClusterState }
-  | { readonly ok: false; readonly fault: DesiredFault };
+  { readonly ok: true; readonly state: ClusterState } | { readonly ok: false; readonly fault: DesiredFault };
 
 interface IntentRequest extends Intent {
   readonly adopt?: string | undefined;

@@ -37,7 +37,7 @@ async function secondsOf(run: () => Promise<unknown>): Promise<number> {
 
 /** Waits until the nodes are idle. Counts the CPU time of all threads, because the thread pool does most of a scan's work. */
 async function untilIdle(nodes: readonly ClusterNode[]): Promise<void> {
-  for (let isIdle = false; !isIdle; ) {
+  for (let isIdle = false; !isIdle;) {
     const before = nodes.map(({ pid }) => cpuSecondsOf(pid));
     await pause(IDLE_MS);
     isIdle = nodes.every(({ pid }, i) => 1000 * (cpuSecondsOf(pid) - (before[i] as number)) < IDLE_SHARE * IDLE_MS);

@@ -15,7 +15,7 @@ export function cpuMsOf({ pid }: Pick<ClusterNode, "pid">): number {
 }
 
 export async function untilIdle(nodes: readonly Pick<ClusterNode, "pid">[]): Promise<void> {
-  for (let isIdle = false; !isIdle; ) {
+  for (let isIdle = false; !isIdle;) {
     const before = nodes.map(cpuMsOf);
     await delay(clock, IDLE_MS);
     isIdle = nodes.every((node, i) => cpuMsOf(node) - (before[i] as number) < IDLE_SHARE * IDLE_MS);

@@ -63,7 +63,7 @@ export class CountingClient {
   }
 
   #scan(end: number): boolean {
-    for (let at = 0; at < end; ) {
+    for (let at = 0; at < end;) {
       if (this.#skipBytes === 0) this.#takeByte(READ_BUFFER[at++] as number);
       else {
         const skipped = Math.min(this.#skipBytes, end - at);

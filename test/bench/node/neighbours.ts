@@ -82,7 +82,7 @@ async function probe(socket: Socket, value = "v"): Promise<number[]> {
     for (const _ of text.matchAll(/\n/g)) latenciesMs.push(performance.now() - (sentMs[latenciesMs.length] as number));
   };
   socket.on("data", onData);
-  for (const beginMs = performance.now(); sentMs.length < MEASURE_MS / QUIET_GAP_MS; ) {
+  for (const beginMs = performance.now(); sentMs.length < MEASURE_MS / QUIET_GAP_MS;) {
     await pause(Math.max(0, beginMs + sentMs.length * QUIET_GAP_MS - performance.now()));
     sentMs.push(performance.now());
     socket.write(encodeText(sentMs.length % 2 === 0 ? ["SET", "key", value] : ["STRLEN", "key"]));

@@ -32,7 +32,7 @@ const PROBE_PAUSE_MS = 10;
 type Loop = (client: RespClient) => Promise<number>;
 
 async function patternDelete(client: RespClient): Promise<number> {
-  for (let total = 0; ; ) {
+  for (let total = 0; ;) {
     const count = Number(await client.ask("PKPATTERNMATCHDEL", PATTERN, "string"));
     if (count === 0) return total;
     total += count;

@@ -33,7 +33,7 @@ export function nodeOf({ nodes: [node] }: BenchCluster): ClusterNode {
 export async function flushAndSettle({ port, pid }: ClusterNode): Promise<void> {
   const client = await RespClient.connect(port);
   await client.ask("SAVE").finally(() => client.close());
-  for (let usedSeconds = Number.POSITIVE_INFINITY; 1000 * usedSeconds > IDLE_SHARE * IDLE_MS; ) {
+  for (let usedSeconds = Number.POSITIVE_INFINITY; 1000 * usedSeconds > IDLE_SHARE * IDLE_MS;) {
     const before = cpuSecondsOf(pid);
     await pause(IDLE_MS);
     usedSeconds = cpuSecondsOf(pid) - before;

@@ -50,7 +50,7 @@ export async function fill(port: number, userCount: number): Promise<void> {
         writeDigits(batch.subarray(at + ID_DIGITS + 1, at + ID_DIGITS + 3), Math.floor(next / userCount));
       }
       socket.write(batch.subarray(0, count * template.length));
-      for (let dueBytes = count * OK_BYTES; dueBytes > 0; ) {
+      for (let dueBytes = count * OK_BYTES; dueBytes > 0;) {
         const chunk: Buffer | undefined = (await replies.next()).value;
         if (chunk === undefined || chunk.includes("-")) throw new Error(`the fill failed: ${chunk ?? "no reply"}`);
         dueBytes -= chunk.length;
@@ -82,7 +82,7 @@ export async function churn(
   const batchKeys = Math.ceil((perSecond * WRITE_EVERY_MS) / 1000 / 2);
   const startMs = performance.now();
   let writeCount = 0;
-  for (let serial = 0; !signal.aborted; ) {
+  for (let serial = 0; !signal.aborted;) {
     const keys = Array.from({ length: batchKeys }, () => {
       return `${prefixOf(userAt(7 * ++serial, userCount)).slice(0, -1)}.${serial}`;
     });

@@ -105,7 +105,7 @@ function readReceipts(redis: Redis): Promise<string[][]> {
 
 async function transfer(redis: Redis, writer: number): Promise<TransferReport["times"][number]> {
   const times: [number, number][] = [];
-  for (let lateCount = 0; lateCount < LATE_TRANSFERS; ) {
+  for (let lateCount = 0; lateCount < LATE_TRANSFERS;) {
     const sentMs = Date.now();
     const receiptCount = await transferOnce(redis, writer, `${times.length}`);
     if (times.push([sentMs, Date.now()]) !== receiptCount) lateCount++;

@@ -150,7 +150,7 @@ test("a huge collection in an RDB file is read in small pieces", () => {
 test(`a long LZF string decompresses to the same bytes in pieces as in one step (seed ${SEED})`, () => {
   const random = new Prng(SEED);
   const tokens: number[] = [];
-  for (let size = 0; size < 2.5 * STRING_PIECE_BYTES; ) {
+  for (let size = 0; size < 2.5 * STRING_PIECE_BYTES;) {
     const [run, back] = [random.nextBelow(256), random.nextBelow(Math.min(size, 8192))];
     const isLiteral = size === 0 || random.nextBelow(2) === 0;
     if (isLiteral) tokens.push(run % 32, ...Array.from({ length: (run % 32) + 1 }, () => random.nextBelow(256)));

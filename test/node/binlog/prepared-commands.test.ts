@@ -22,7 +22,7 @@ test.each([
   const machine = new TestLog();
   const [stepped, plain] = [machine.open(), new TestLog().open()];
   const prepared = new PreparedCommands(commands);
-  for (let isDone = false; !isDone; ) {
+  for (let isDone = false; !isDone;) {
     const before = prepared.sizeBytes;
     isDone = prepared.step();
     expect(prepared.sizeBytes - before).toBeLessThan(2.5 * STEP_BYTES);

@@ -40,7 +40,7 @@ async function untilStalled(
   const other = await own.client(where.node);
   let highest = 0;
   let before = "";
-  for (let quiet = 0; quiet < 50; ) {
+  for (let quiet = 0; quiet < 50;) {
     const outputBytes = clientOf(own, where.id, where.node)?.bufferUse.outputBytes ?? 0;
     const now = `${progress()} ${outputBytes}`;
     highest = Math.max(highest, outputBytes);

@@ -69,7 +69,7 @@ async function until(clock: VirtualClock, isDone: () => boolean, step: Step) {
   const deadlineMs = systemClock.monotonicMs() + MOST_WAIT_MS;
   while (!isDone()) {
     step.run?.();
-    for (let round = 0; round < ROUNDS_A_STEP && !isDone(); ) {
+    for (let round = 0; round < ROUNDS_A_STEP && !isDone();) {
       if (systemClock.monotonicMs() > deadlineMs) throw new Error("waited in vain");
       await new Promise(setImmediate);
       if (step.hasPassed?.() ?? true) round++;

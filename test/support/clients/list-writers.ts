@@ -271,7 +271,7 @@ export async function findFaults(ledger: Ledger, place: ListPlace, setAside: rea
     const faults: string[] = [];
     // Read in at most 32 batches: one list at a time if there are few, since they may be large, and pipelined if there are many.
     const listsPerRead = Math.ceil(ledger.size / 32);
-    for (const lists = [...ledger.values()]; lists.length > 0; )
+    for (const lists = [...ledger.values()]; lists.length > 0;)
       faults.push(...(await Promise.all(lists.splice(0, listsPerRead).map(read))).flat());
     return faults;
   } finally {

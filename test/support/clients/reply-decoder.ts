@@ -9,15 +9,7 @@ export interface ErrorReply {
 
 /** A decoded reply. Integers beyond 2^53 become bigints. RESP3's doubles, maps and sets become `number`, `Map` and `Set`. */
 export type Decoded =
-  | string
-  | number
-  | bigint
-  | boolean
-  | null
-  | ErrorReply
-  | Decoded[]
-  | Map<Decoded, Decoded>
-  | Set<Decoded>;
+  string | number | bigint | boolean | null | ErrorReply | Decoded[] | Map<Decoded, Decoded> | Set<Decoded>;
 
 export function isErrorReply(reply: Decoded | undefined): reply is ErrorReply {
   return typeof reply === "object" && reply !== null && "error" in reply;

@@ -30,7 +30,7 @@ export class ReplySplitter {
   feed(chunk: Buffer): Buffer[] {
     const replies: Buffer[] = [];
     let start = 0;
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       at = this.#read(chunk, at);
       if (this.#dueCount > 0) continue;
       const last = chunk.subarray(start, at);

@@ -144,7 +144,7 @@ class Connection {
   }
 
   #compare(chunk: Buffer): boolean {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const { request, reply } = present(this.#exchanges[this.#index], "a command for each reply");
       const length = Math.min(reply.length - this.#offset, chunk.length - at);
       if (chunk.compare(reply, this.#offset, this.#offset + length, at, at + length) !== 0) {

@@ -220,7 +220,7 @@ export class LiveNode {
       const target = copy.replicas.find(source.table, source.slot);
       if (target === undefined) throw new Error("a replica that was made is there");
       target.becomeFollower(source.term);
-      for (let index = 1; index <= source.last.index; ) {
+      for (let index = 1; index <= source.last.index;) {
         const bodies = source.entriesFrom(index, 1024 * 1024);
         if (bodies === undefined) throw new Error(`the log lacks entry ${index} of slot ${source.slot}`);
         target.appendFromLeader(bodies);

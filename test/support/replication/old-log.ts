@@ -21,7 +21,7 @@ export function writeOldLog(
 ): void {
   const prng = new Prng(1);
   const { log, executors } = machine.plane;
-  for (const endBytes = log.writer.writtenBytes + sizeBytes; log.writer.writtenBytes < endBytes; ) {
+  for (const endBytes = log.writer.writtenBytes + sizeBytes; log.writer.writtenBytes < endBytes;) {
     for (let i = 0; i < 20; i++) {
       const slot = prng.nextBelow(1 + prng.nextBelow(OLD_LOG.slotCount));
       executeAt(machine.replica(slot).shard, Argv.of("SET", `key-${i}`, VALUE.subarray(prng.nextBelow(1000))));

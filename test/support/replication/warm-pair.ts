@@ -107,7 +107,7 @@ export class WarmPair {
 export function listKeys(slots: readonly { readonly records: Buffer }[]): string[] {
   const keys: string[] = [];
   for (const { records } of slots) {
-    for (const input = openWarmRecords(records); input.remaining > 0; ) {
+    for (const input = openWarmRecords(records); input.remaining > 0;) {
       const { database, isUsed, entry } = readWarmRecord(input);
       keys.push(`${database}/${entry.key}${isUsed ? "*" : ""}`);
     }

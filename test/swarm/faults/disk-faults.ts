@@ -58,7 +58,7 @@ function flipBit(path: string, offset: number): void {
 /** Returns the offset of the last byte of the segment's last entry that holds commands, or undefined if it has no such entry. */
 function findLastEntryEnd(segment: Buffer): number | undefined {
   let last: number | undefined;
-  for (let at = SEGMENT_HEADER_BYTES; at + RECORD_HEADER_BYTES < segment.length; ) {
+  for (let at = SEGMENT_HEADER_BYTES; at + RECORD_HEADER_BYTES < segment.length;) {
     const end = at + RECORD_HEADER_BYTES + segment.readUInt32BE(at);
     if (end <= segment.length && segment[at + RECORD_HEADER_BYTES] === COMMANDS_ENTRY) last = end - 1;
     at = end;

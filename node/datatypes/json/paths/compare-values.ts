@@ -11,7 +11,7 @@ import { CHARACTER_COST, Characters, kindOf, NUMBER_COST, readBoolean, sizeOf } 
 function* hasSameBytes(one: Value, other: Value, meter: Meter): Steps<boolean> {
   const sizeBytes = one.end - one.start;
   if (sizeBytes !== other.end - other.start) return false;
-  for (let at = 0; at < sizeBytes; ) {
+  for (let at = 0; at < sizeBytes;) {
     const from = at;
     const stop = Math.min(sizeBytes, at + PAUSE_BYTES);
     while (at < stop && one.text[one.start + at] === other.text[other.start + at]) at++;
@@ -87,7 +87,7 @@ function* hasEqualMembers(one: Value, other: Value, meter: Meter): Steps<boolean
     }
     // Find the member with the same name in `other`. Each search starts after the previous match, and wraps around.
     // If both objects list their members in the same order, the whole comparison thus takes one pass.
-    for (let triedCount = 0; ; ) {
+    for (let triedCount = 0; ;) {
       if (triedCount === count) return false;
       const rightStep = right.next();
       if (rightStep === PAUSE || meter.isDue(OPERATION_COST)) yield;

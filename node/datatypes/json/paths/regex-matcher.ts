@@ -21,10 +21,7 @@ interface Branch {
   target: number;
 }
 type Instruction =
-  | CharacterSet
-  | Branch
-  | { readonly kind: "anchor"; readonly anchor: Anchor }
-  | { readonly kind: "match" };
+  CharacterSet | Branch | { readonly kind: "anchor"; readonly anchor: Anchor } | { readonly kind: "match" };
 
 /**
  * Ranges of upper-case Latin, Greek and Cyrillic letters, each with the offset to its lower-case letters.
@@ -148,7 +145,7 @@ export class RegexMatcher {
     const characters = new Characters(subject);
     let running = [0];
     let waiting: number[] = [];
-    for (let before = -1; ; ) {
+    for (let before = -1; ;) {
       const code = characters.next();
       const otherCase = otherCaseOf(code);
       const position = ++this.#position;

@@ -44,7 +44,7 @@ export function* roundFloatArrays(text: Buffer, type: FloatType, level: number):
   const printedAs = type === "FP64" || hasReplayRule(level, "jsonCorrections") ? type : "FP32";
   const out = new ByteWriter(text.length);
   let isInString = false;
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const from = at;
     const stop = Math.min(text.length, at + PAUSE_BYTES);
     let isAtArray = false;

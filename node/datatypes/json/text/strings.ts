@@ -91,9 +91,9 @@ export function* decodeString(text: Buffer, start: number, end: number): Steps<B
   if (isPlain) return body;
   const out = Buffer.allocUnsafe(body.length);
   let length = 0;
-  for (let at = 0; at < body.length; ) {
+  for (let at = 0; at < body.length;) {
     const from = at;
-    for (const stop = Math.min(body.length, at + PAUSE_BYTES); at < stop; ) {
+    for (const stop = Math.min(body.length, at + PAUSE_BYTES); at < stop;) {
       const byte = body[at++] as number;
       if (byte !== BACKSLASH) out[length++] = byte;
       else if (body[at] !== LETTER_U) out[length++] = CHARACTERS[body[at++] as number] as number;

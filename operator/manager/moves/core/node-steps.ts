@@ -39,8 +39,7 @@ export interface StepFault {
 }
 
 export type StepResult =
-  | { readonly ok: true; readonly state: ClusterState }
-  | { readonly ok: false; readonly fault: StepFault };
+  { readonly ok: true; readonly state: ClusterState } | { readonly ok: false; readonly fault: StepFault };
 
 /** The most tables that one message lists. */
 const MAX_NAMED = 5;

@@ -339,7 +339,7 @@ export class TableBalance {
     const idealWeight = (at(this.#loads, most.from) - at(this.#loads, to)) / 2;
     let best: number | undefined;
     let leastMiss = Number.POSITIVE_INFINITY;
-    for (let end = at(last, most.from), cell = -1; cell !== end; ) {
+    for (let end = at(last, most.from), cell = -1; cell !== end;) {
       cell = at(next, at(last, most.from));
       last[most.from] = cell;
       const unit = layout.unitOf(cell);

@@ -36,13 +36,7 @@ export interface BatchView extends Observations {
 
 /** The reason why a node cannot join the current restart batch. */
 export type BatchLimit =
-  | "FirstNode"
-  | "NotInSync"
-  | "Backlog"
-  | "SharedSlot"
-  | "MaxUnavailable"
-  | "Majority"
-  | "Interruption";
+  "FirstNode" | "NotInSync" | "Backlog" | "SharedSlot" | "MaxUnavailable" | "Majority" | "Interruption";
 
 export interface RestartBatch {
   /** The nodes that may restart at the same time as `BatchRequest.first`, which is not listed itself. */

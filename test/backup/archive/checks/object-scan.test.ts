@@ -15,7 +15,7 @@ async function scan({ store, table, folder }: ModelArchive, stepCount = Number.P
   const newest = present((await readNewestLog(store, folder)).log, "a log object");
   const options = { table, folder, lastKey: newest.key, promised: () => newest.header.windows };
   const steps: ScanStep[] = [];
-  for (let length = -1; length < steps.length; ) {
+  for (let length = -1; length < steps.length;) {
     length = steps.length;
     for await (const step of scanObjects(counting, { ...options, after: steps.at(-1)?.key ?? "" })) {
       if (steps.push(step) - length >= stepCount) break;

@@ -32,7 +32,7 @@ const errorWith = (text: string) => ({ error: expect.stringContaining(text) });
 afterEach(() => void vi.restoreAllMocks());
 
 async function deleteAll(client: RespClient, form: string): Promise<number> {
-  for (let total = 0; ; ) {
+  for (let total = 0; ;) {
     const count = Number(await client.ask("PKPATTERNMATCHDEL", ...form.split(" ")));
     if (count === 0) return total;
     total += count;

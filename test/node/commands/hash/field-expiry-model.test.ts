@@ -206,7 +206,7 @@ async function collect({ node, model }: World): Promise<Record<string, number>> 
   const { engine } = node.plane;
   const { shard } = node.replica(0);
   // While writes wait for a flush, the expirer skips fields and retries after a pause, so several rounds may be needed.
-  for (let mustRetry = true; mustRetry; ) {
+  for (let mustRetry = true; mustRetry;) {
     shard.advanceTime();
     await node.endTurn();
     mustRetry = shard.data.relief() !== undefined;

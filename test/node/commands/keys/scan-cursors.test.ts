@@ -58,7 +58,7 @@ test("a cursor can be resumed repeatedly, but only by the process that issued it
 test("a SCAN that keeps losing its saved position restarts a limited number of times, and then falls back to hash order", () => {
   const cursors = new ScanCursors(nodeIdOf(1), 5);
   const positions: string[] = [];
-  for (let start = startOfScan(0, SCOPE, undefined); start !== undefined; ) {
+  for (let start = startOfScan(0, SCOPE, undefined); start !== undefined;) {
     positions.push(start.position);
     start = startOfScan(cursors.issue(SCOPE, { ...start, position: "user:7" }), SCOPE, undefined);
   }

@@ -131,7 +131,7 @@ test.each([false, true])(
     const keys = Array.from({ length: 40 }, (_, i) => `a${"\0".repeat(i)}`);
     const table = Object.assign(new Table(hashLayout(256), keys), { mostSeen: 1 });
     const found: string[] = [];
-    for (let search: KeySearch | undefined = { ...ALL, isReverse }; search && found.length <= keys.length; ) {
+    for (let search: KeySearch | undefined = { ...ALL, isReverse }; search && found.length <= keys.length;) {
       const page: KeyPiece = table.overSlots({ search, count: 2 });
       found.push(...page.keys);
       search = page.next === undefined ? undefined : searchFrom(search, page.next);

@@ -37,7 +37,7 @@ describe.each(["memory", "RocksDB"] as const)("long records in the %s store", (e
     await snapshot.close();
     const all: StoreEntry[] = [];
     try {
-      for (let isShort = false; ; ) {
+      for (let isShort = false; ;) {
         const slice = await iterator.next(count, maxBytes);
         if (slice.length === 0) return all;
         const bytesOf = (entries: readonly StoreEntry[]) => entries.reduce((sum, { value }) => sum + value.length, 0);

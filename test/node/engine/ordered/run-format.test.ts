@@ -24,7 +24,7 @@ function write(entries: readonly Entry[]): Buffer[] {
 
 function read(blocks: Buffer[]): Entry[] {
   const entries: Entry[] = [];
-  for (const cursor = new RunCursor(blocks); cursor.advance(); ) {
+  for (const cursor = new RunCursor(blocks); cursor.advance();) {
     entries.push({
       name: cursor.key.buf.toString("latin1", 0, cursor.key.end),
       type: cursor.type,

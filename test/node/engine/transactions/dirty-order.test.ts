@@ -36,7 +36,7 @@ test.each(seeds({ first: 1, count: 1 }))(
     for (const [database, present] of model.entries()) {
       const wanted = [...present].filter((name) => name.startsWith("key:"));
       const seen = [];
-      for (let from = 0; from >= 0; ) {
+      for (let from = 0; from >= 0;) {
         const page = await harness.run((tx) => {
           const names: string[] = [];
           tx.database = database;

@@ -14,7 +14,7 @@ class Leader {
     this.backoff.noteOutrun({ ...this.now });
     afterwards(this);
     const { atMs } = this.now;
-    for (const pause = this.backoff.takePause(); pause?.advance({ ...this.now }) === false; ) this.#pass(1);
+    for (const pause = this.backoff.takePause(); pause?.advance({ ...this.now }) === false;) this.#pass(1);
     return (this.now.atMs - atMs) / 1000;
   }
 

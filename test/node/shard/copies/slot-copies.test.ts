@@ -28,7 +28,7 @@ async function follow(disk = new TestDisk()): Promise<TestDataPlane> {
 }
 
 async function copyLog(from: SlotReplica, to: SlotReplica, node: TestDataPlane): Promise<void> {
-  for (let entries = from.entriesFrom(to.last.index + 1, 20_000); entries && entries.length > 0; ) {
+  for (let entries = from.entriesFrom(to.last.index + 1, 20_000); entries && entries.length > 0;) {
     expect(to.appendFromLeader(entries)).toMatchObject({ kind: "appended" });
     await node.endTurn();
     entries = from.entriesFrom(to.last.index + 1, 20_000);

@@ -73,7 +73,7 @@ function begin(site: Site, parts: Parts | Argv): TestRun {
 async function beginPieces(site: Site, parts: Parts | Argv = ["RENAME", A, B]): Promise<TestRun> {
   const { log } = site.replica(1).shard;
   const run = begin(site, parts);
-  for (const endIndex = log.index + 2; log.index < endIndex; ) expect(await run.step()).toMatch(/more|miss/);
+  for (const endIndex = log.index + 2; log.index < endIndex;) expect(await run.step()).toMatch(/more|miss/);
   site.machine.plane.executors.endTurn();
   return run;
 }

@@ -35,7 +35,7 @@ async function execLasting(node: TestDataPlane, commands: Parts[], { slots = SLO
   const reach = { ...hashLayout(slots), hasOrderedKeys: false, isTogether: true };
   const held = node.plane.executors.scriptRuns.hold(shard, reach);
   const replies = new ReplyWriter(testMemory);
-  for (let index = 0; index < batch.length; ) {
+  for (let index = 0; index < batch.length;) {
     await between();
     try {
       held.run.executeStep(batch, index, replies);

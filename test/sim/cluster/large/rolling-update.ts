@@ -97,7 +97,7 @@ async function restart({ world, slots }: Cluster, batch: readonly Machine[]): Pr
 /** Waits for the conditions that the operator requires before it restarts the next node. */
 async function awaitHealth(cluster: Cluster, next: Machine): Promise<void> {
   const { world } = cluster;
-  for (const untilMs = world.nowMs + CONVERGE_MS; world.nowMs < untilMs; ) {
+  for (const untilMs = world.nowMs + CONVERGE_MS; world.nowMs < untilMs;) {
     await world.pass(POLL_MS);
     const { nodes, slots } = statusReplySchema.parse((await ask(cluster, "/v1/status")).body);
     if (nodes.ready < nodes.desired || slots.withLeader < slots.total || slots.underReplicated > 0) continue;

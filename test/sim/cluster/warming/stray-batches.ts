@@ -43,7 +43,7 @@ export class StrayBatches {
     const { world, machines } = this.#cluster;
     const led = [...(plane?.replicas.all() ?? [])].filter(({ role }) => role === "leader");
     if (plane === undefined || !takesClients || led.length === 0) return;
-    for (const walk = plane.replicas.warming.walk([world.pick(led)]); !walk.isDone; ) {
+    for (const walk = plane.replicas.warming.walk([world.pick(led)]); !walk.isDone;) {
       for (const batch of walk.next(Number.POSITIVE_INFINITY)) {
         const to = world.pick(machines.filter((other) => other !== machine));
         const trip = { to, signal, untilMs: world.nowMs + WAIT_MS };

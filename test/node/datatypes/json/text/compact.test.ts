@@ -103,7 +103,7 @@ test("JSON that is pretty-printed in chunks has the same layout as JSON.stringif
     const text = Buffer.from(JSON.stringify(value));
     const pieces: Buffer[] = [];
     const printer = new Printer(layout, { raw: (buf, start, end) => pieces.push(buf.subarray(start, end)) });
-    for (let at = 0; at < text.length; ) at = printer.print(text, at, Math.min(text.length, at + 1 + (round % 9)));
+    for (let at = 0; at < text.length;) at = printer.print(text, at, Math.min(text.length, at + 1 + (round % 9)));
     expect(`${Buffer.concat(pieces)}`).toBe(JSON.stringify(value, undefined, "\t"));
   }
 });

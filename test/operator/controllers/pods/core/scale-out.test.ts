@@ -116,7 +116,7 @@ class Growing {
 
   /** Reconciles until nothing changes any more, and returns the number of nodes. */
   settle(): number {
-    for (let unchanged = 0, last = ""; unchanged < 2; ) {
+    for (let unchanged = 0, last = ""; unchanged < 2;) {
       this.reconcile();
       this.join();
       const now = JSON.stringify([[...this.members], [...this.pods], this.declared, this.status.nodes?.desired]);
