@@ -416,6 +416,11 @@ describe("tests", () => {
     expect(wrong.map((file) => file.path)).toEqual([]);
   });
 
+  test("await every fc.assert, because a property that nobody awaits cannot fail", () => {
+    const wrong = tests.filter((file) => /(?<!\bawait )\bfc\s*\.assert\b/.test(file.code));
+    expect(wrong.map((file) => file.path)).toEqual([]);
+  });
+
   test("none is skipped or singled out, none sleeps", () => {
     const wrong = tests
       .filter((file) => file.path !== "test/tidy.test.ts")

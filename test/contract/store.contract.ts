@@ -1,6 +1,6 @@
 /** The contract tests that every Store must pass. `create` must return an empty store that is not open yet. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type {
   RangeRead,
@@ -159,7 +159,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       const read = fc.record({ bounds: fc.tuple(key, key), isReverse: fc.boolean(), ...limits });
       const change = fc.tuple(key, fc.constantFrom(undefined, "", "v", "value"));
       const model = new Map<string, string | undefined>();
-      const property = fc.asyncProperty(fc.array(change), fc.array(read), async (changes, reads) => {
+      const property = fc.property(fc.array(change), fc.array(read), async (changes, reads) => {
         await put(store, Object.fromEntries(changes));
         for (const [name, value] of changes) model.set(name, value);
         const asked = reads.map(({ bounds, ...rest }) => {
@@ -290,7 +290,7 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       const key = fc.string({ unit: fc.constantFrom("a", "b", "\0", "\xff"), minLength: 1, maxLength: 3 });
       const batches = fc.array(fc.array(fc.tuple(key, fc.option(fc.string({ maxLength: 5 }), { nil: undefined }))));
       await fc.assert(
-        fc.asyncProperty(batches, async (list) => {
+        fc.property(batches, async (list) => {
           const all = { gte: bytes("\0"), lt: bytes("\xff\xff\xff\xff") };
           const clear = store.newBatch();
           for (const entry of await readAll(store, all)) clear.delete(entry.key);

@@ -5,7 +5,7 @@
  * flushes, evictions and crashes.
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { hash32 } from "../../node/base/bytes/hash.ts";
 import { MAX_USER_KEY_BYTES } from "../../node/engine/format/key-codec.ts";
@@ -468,7 +468,7 @@ export function describeTransaction(name: string, create: () => Promise<Transact
     test("random transactions, committed or rolled back, give the same state as a model", async () => {
       const runs = fc.array(fc.record({ operations: fc.array(operation, { maxLength: 12 }), keeps: fc.nat(4) }));
       await fc.assert(
-        fc.asyncProperty(runs, async (list) => {
+        fc.property(runs, async (list) => {
           let model = new SlotModel();
           await slot.run((tx) => {
             tx.database = INTERNAL_DATABASE;
@@ -522,22 +522,19 @@ export function describeOrderedKeys(name: string, create: () => Promise<Transact
       const change = fc.record({ kind: fc.constantFrom("write", "writeExpiring", "delete"), key: text, value: text });
       const changes = fc.array(change, { maxLength: 20 });
       let model = new SlotModel();
-      const property = fc.asyncProperty(
-        fc.tuple(changes, changes, span, fc.nat(9)),
-        async ([kept, open, asked, count]) => {
-          model = await slot.run((tx) => {
-            const next = model.clone();
-            for (const each of kept) applyOperation(tx, next, each);
-            return next;
-          });
-          await slot.run((tx) => {
-            const next = model.clone();
-            expect(scanInOrder(tx, asked, count + 1)).toEqual(inKeyOrder(next.of(0), asked));
-            for (const each of open) applyOperation(tx, next, each);
-            expect(scanInOrder(tx, asked, count + 1)).toEqual(inKeyOrder(next.of(0), asked));
-          }, false);
-        },
-      );
+      const property = fc.property(fc.tuple(changes, changes, span, fc.nat(9)), async ([kept, open, asked, count]) => {
+        model = await slot.run((tx) => {
+          const next = model.clone();
+          for (const each of kept) applyOperation(tx, next, each);
+          return next;
+        });
+        await slot.run((tx) => {
+          const next = model.clone();
+          expect(scanInOrder(tx, asked, count + 1)).toEqual(inKeyOrder(next.of(0), asked));
+          for (const each of open) applyOperation(tx, next, each);
+          expect(scanInOrder(tx, asked, count + 1)).toEqual(inKeyOrder(next.of(0), asked));
+        }, false);
+      });
       await fc.assert(property, { numRuns: budget(25) });
     });
 

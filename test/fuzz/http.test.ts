@@ -5,7 +5,7 @@
  */
 
 import { connect } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { ProvenCaller } from "../../node/base/auth/proven-caller.ts";
 import { SystemClock } from "../../node/base/clock.ts";
@@ -193,7 +193,7 @@ test("malformed HTTP requests leave a manager healthy and its metadata unchanged
   const { port } = new URL(manager.url);
   const before = await stored();
   await fc.assert(
-    fc.asyncProperty(attack, async (one) => {
+    fc.property(attack, async (one) => {
       for (const { status, body, isWhole } of answersIn(await exchange(Number(port), piecesOf(one), one.isCut))) {
         expect([...PLAIN, 401, 426]).toContain(status);
         if (status === 401 && isWhole)
@@ -208,7 +208,7 @@ test("malformed HTTP requests leave a manager healthy and its metadata unchanged
 
 test("malformed HTTP requests leave a node's HTTP server healthy", async () => {
   await fc.assert(
-    fc.asyncProperty(attack, async (one) => {
+    fc.property(attack, async (one) => {
       for (const { status } of answersIn(await exchange(admin.port, piecesOf(one), one.isCut))) {
         expect(PLAIN).toContain(status);
       }
@@ -246,7 +246,7 @@ const body = fc.oneof(
 test("when a manager refuses a random authenticated request, it returns a JSON error code and changes nothing", async () => {
   const verb = fc.constantFrom("GET", "PUT", "POST", "DELETE", "PATCH");
   await fc.assert(
-    fc.asyncProperty(verb, routePath, body, async (how, where, text) => {
+    fc.property(verb, routePath, body, async (how, where, text) => {
       const before = await stored();
       // Normalize the path as the HTTP client will send it.
       const { pathname, search } = new URL(where, manager.url);

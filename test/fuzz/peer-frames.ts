@@ -1,6 +1,6 @@
 /** Generates random peer protocol frames for a node whose table 1 has `SLOTS` slots, and lists ways to corrupt a frame. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Argv } from "../../node/base/argv.ts";
 import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { crc32 } from "../../node/base/bytes/crc32.ts";

@@ -6,7 +6,7 @@
 
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { Argv } from "../../node/base/argv.ts";
 import { SystemClock } from "../../node/base/clock.ts";
@@ -198,7 +198,7 @@ async function sendInPieces(socket: Socket, all: Buffer, pieceBytes: number): Pr
 test("the peer server survives valid and corrupt frames in any order, before and after a handshake", async () => {
   const before = measureHeldBuffers();
   await fc.assert(
-    fc.asyncProperty(attack, async ({ isProven, frames, order, spoiler, where, keep, pieceBytes }) => {
+    fc.property(attack, async ({ isProven, frames, order, spoiler, where, keep, pieceBytes }) => {
       endings = [];
       const attacker = await Attacker.connect();
       if (isProven) await attacker.prove();
@@ -222,7 +222,7 @@ test("the peer server survives valid and corrupt frames in any order, before and
 test("the peer server survives random bytes, before and after a handshake", async () => {
   const random = fc.uint8Array({ minLength: 1, maxLength: 2000 }).map((list) => Buffer.from(list));
   await fc.assert(
-    fc.asyncProperty(fc.boolean(), random, async (isProven, garbage) => {
+    fc.property(fc.boolean(), random, async (isProven, garbage) => {
       endings = [];
       const attacker = await Attacker.connect();
       if (isProven) await attacker.prove();

@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { isDeepStrictEqual } from "node:util";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "vitest";
 import { Decoder } from "../../node/resp/decoder.ts";
 import { ReplyWriter } from "../../node/resp/reply.ts";
@@ -198,7 +198,7 @@ function assertSame(actual: unknown, expected: unknown, subject: string): void {
 /** Shrinking is off, because it is too slow with large values. The seed replays a failure. */
 const RUNS = { numRuns: budget(200), endOnFailure: true };
 
-test("the command decoder finds the same commands as redis-parser, however the input is cut and buffered", () => {
+test("the command decoder finds the same commands as redis-parser, however the input is cut and buffered", async () => {
   const actions = fc.array(fc.constantFrom("decode", "reserve", "detach", "feed", "enqueue"), {
     minLength: 1,
     maxLength: 4,
@@ -227,10 +227,10 @@ test("the command decoder finds the same commands as redis-parser, however the i
     assertSame(decoded, expected, "the commands");
     assert.equal(decoder.bufferedBytes, 0);
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });
 
-test("redis-parser reads the values that the reply writer was given, wherever the writer's buffer grows", () => {
+test("redis-parser reads the values that the reply writer was given, wherever the writer's buffer grows", async () => {
   const property = fc.property(replies, fc.nat(200), (samples, freeBytes) => {
     const writer = new ReplyWriter(testMemory);
     writer.raw(Buffer.alloc(writer.buf.length - freeBytes));
@@ -246,7 +246,7 @@ test("redis-parser reads the values that the reply writer was given, wherever th
     assertSame(bytes, toBytes(joinResp(samples)), "the bytes");
   });
   const hugeReply = arrayOf([5, 6].map((mebibytes) => bulkOf(Buffer.alloc(mebibytes * 2 ** 20, PATTERN))));
-  fc.assert(property, { ...RUNS, examples: [[[hugeReply], 0]] });
+  await fc.assert(property, { ...RUNS, examples: [[[hugeReply], 0]] });
 });
 
 const EXACT_REPLIES: ReplyFormat<Value> = {
@@ -258,7 +258,7 @@ const EXACT_REPLIES: ReplyFormat<Value> = {
   aggregate: (_type, items) => items,
 };
 
-test("the reply parser finds the same replies as redis-parser, however the input is cut", () => {
+test("the reply parser finds the same replies as redis-parser, however the input is cut", async () => {
   const property = fc.property(replies, pieceSizes, (samples, sizes) => {
     const bytes = toBytes(joinResp(samples));
     const expected = decodeWithReference(bytes);
@@ -272,10 +272,10 @@ test("the reply parser finds the same replies as redis-parser, however the input
       assertSame(parsed, expected, "the replies");
     }
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });
 
-test("replyEnd splits a pipeline into the replies that redis-parser finds", () => {
+test("replyEnd splits a pipeline into the replies that redis-parser finds", async () => {
   const property = fc.property(replies, (samples) => {
     const bytes = toBytes(joinResp(samples));
     let start = 0;
@@ -286,5 +286,5 @@ test("replyEnd splits a pipeline into the replies that redis-parser finds", () =
     }
     assert.equal(start, bytes.length);
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { OperatingError } from "../../node/base/errors.ts";
 import { Routes } from "../../node/calls/routes.ts";
@@ -231,7 +231,7 @@ test("after any crash, each slot holds a prefix of its writes that includes ever
     { kind: "time" as const, ms: 0 },
   ];
   await fc.assert(
-    fc.asyncProperty(policy, fc.array(step, { maxLength: 40 }), async (fsync, steps) => {
+    fc.property(policy, fc.array(step, { maxLength: 40 }), async (fsync, steps) => {
       const options = { fsync, segmentBytes: 3000, pinnedLogBytes: 6000 };
       let node = await new TestDataPlane(new TestDisk(), options).lead(3);
       const contents = () => Promise.all([0, 1, 2].map((at) => node.read(at, KEYS)));

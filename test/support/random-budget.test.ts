@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, expect, inject, test, vi } from "vitest";
 import { budget, hangLimitMs, seeds } from "./random-budget.ts";
 
@@ -25,7 +25,14 @@ test.each([
   expect(() => seeds({ first: 1, count: 1 })).toThrow(`${name} cannot be ${value}`);
 });
 
-test("a fast-check property uses the test run's seed and budget by default", () => {
-  const { seed, numRuns } = fc.check(fc.property(fc.nat(), () => true));
-  expect([seed, numRuns]).toEqual([inject("seed") | 0, budget(100)]);
+test("a fast-check property uses the test run's seed and budget by default", async () => {
+  const runs: number[][] = [];
+  const noteRun: fc.Plugin<[number]> = () => ({
+    onAllRunsComplete: ({ seed, numRuns }) => void runs.push([seed, numRuns]),
+  });
+  await fc.assert(
+    fc.property(fc.nat(), () => true),
+    { plugins: [noteRun] },
+  );
+  expect(runs).toEqual([[inject("seed") | 0, budget(100)]]);
 });

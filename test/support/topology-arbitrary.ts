@@ -1,6 +1,6 @@
 /** Arbitrary topologies for property tests: valid by construction. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type ClusterId, type NodeId, replicaId, tableId } from "../../node/meta/ids.ts";
 import type { LeaseRules } from "../../node/meta/lease-rules.ts";
 import type { ExternalAccess } from "../../node/meta/topology/external-access.ts";

@@ -1,10 +1,10 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { comesByChance, dealDeaths, deathsAt } from "./deaths.ts";
 
 const anyWrites = fc.array(fc.constantFrom(..."abcdefghijklm", "demo/status", "delete pod"), { maxLength: 40 });
 
-test("dealDeaths assigns each crash point to exactly one test run, within the limit of crashes per phase", () => {
+test("dealDeaths assigns each crash point to exactly one test run, within the limit of crashes per phase", async () => {
   const property = fc.property(
     fc.array(anyWrites, { minLength: 1 }),
     fc.integer({ min: 1, max: 4 }),
@@ -22,5 +22,5 @@ test("dealDeaths assigns each crash point to exactly one test run, within the li
       }
     },
   );
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });

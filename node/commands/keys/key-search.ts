@@ -5,6 +5,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import type { BufferRange } from "../../base/bytes/bytes.ts";
+import { greater } from "../../base/extremes.ts";
 import { type ByteRange, readLiteralPrefix } from "../../datatypes/glob.ts";
 import { MAX_USER_KEY_BYTES } from "../../engine/format/key-codec.ts";
 import { type SlotLayout, slotOf, slotOfPrefix, slotsBetween } from "../../meta/slot.ts";
@@ -103,7 +104,7 @@ function readRange(argv: Argv): OrderedScan | string {
   const highest = boundOf(isReverse ? range.start : range.end);
   const { low, high, pattern } = searchOfPattern(range.pattern);
   const search = {
-    low: lowest > low ? lowest : low,
+    low: greater(lowest, low),
     high: highest !== "" && highest < high ? `${highest}\0` : high,
     isReverse,
     pattern,

@@ -3,6 +3,7 @@
  * entry that it has not read yet, or that is pending in it. There is no index of references: each group is asked.
  */
 
+import { lesser } from "../../base/extremes.ts";
 import { View } from "../../engine/transaction.ts";
 import { visitAhead } from "../lookahead.ts";
 import type { Pending, StreamGroup } from "./consumer-group.ts";
@@ -27,7 +28,7 @@ export class StreamReferences {
   constructor(stream: Stream) {
     this.#stream = stream;
     this.#groups = [...stream.groups()];
-    this.#readId = this.#groups.reduce((least, { lastId }) => (lastId < least ? lastId : least), MAX_ID);
+    this.#readId = this.#groups.reduce((least, { lastId }) => lesser(lastId, least), MAX_ID);
   }
 
   has(id: StreamId): boolean {

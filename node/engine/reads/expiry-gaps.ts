@@ -10,6 +10,7 @@
  */
 
 import { assert } from "../../base/assert.ts";
+import { greater, lesser } from "../../base/extremes.ts";
 import { recordDueMs, recordExpireAtMs } from "../format/record-format.ts";
 
 /** The fewest entries of a gap. A shorter range is cheaper to read than to skip. */
@@ -112,9 +113,9 @@ export class ExpiryGaps {
 
 function join(one: Gap, other: Gap): Gap {
   return {
-    from: one.from < other.from ? one.from : other.from,
-    to: one.to > other.to ? one.to : other.to,
-    first: one.first < other.first ? one.first : other.first,
+    from: lesser(one.from, other.from),
+    to: greater(one.to, other.to),
+    first: lesser(one.first, other.first),
     entryCount: one.entryCount + other.entryCount,
   };
 }

@@ -5,6 +5,7 @@
  */
 
 import { hash32 } from "../../base/bytes/hash.ts";
+import { lesser } from "../../base/extremes.ts";
 import {
   EXPIRY_KEY_OFFSET,
   expiryKey,
@@ -76,7 +77,7 @@ export class ExpiryWalk {
       if (from >= stretch.to) return undefined;
       const hasBegun = this.#takenCount + this.#passedCount > 0;
       if ((hasBegun && !(await goOn())) || space.generation !== this.#generation || space.isDropped) return from;
-      position = await this.#step({ from, to: to < stretch.to ? to : stretch.to });
+      position = await this.#step({ from, to: lesser(to, stretch.to) });
     }
   }
 

@@ -1,7 +1,7 @@
 /**
  * Loads RocksDB's native addon from @harperfast/rocksdb-js, and declares its types. No other file loads the addon.
  * The package's JavaScript layer is not used, because it limits keys to 4 KiB (docs/decisions/0036-rocksdb.md).
- * The types below describe version 2.15. Run the Store contract suite and the damage tests after changing that version.
+ * The types below describe version 2.18. Run the Store contract suite and the damage tests after changing that version.
  */
 
 import { createRequire } from "node:module";
@@ -34,6 +34,8 @@ export interface NativeOptions {
   readonly maxOpenFiles: number;
   /** With 0, filters are neither written nor loaded. */
   readonly bloomFilterBitsPerKey: number;
+  /** Values of this size and more go to blob files. */
+  readonly minBlobSize: number;
   readonly parallelismThreads: number;
   readonly maxLogFileSize: number;
 }

@@ -11,6 +11,7 @@
 
 import type { Compression } from "../../meta/storage-engine.ts";
 import type { NativeOptions } from "./binding.ts";
+import { BLOB_BYTES } from "./blob-files.ts";
 
 export interface RocksTuning {
   /** Bytes of a memtable. Two are in memory at most. */
@@ -169,6 +170,8 @@ export function nativeOptions(tuning: RocksTuning, { maxOpenFiles, filterBits }:
     maxWriteBufferSizeToMaintain: 1,
     maxOpenFiles,
     bloomFilterBitsPerKey: filterBits,
+    // Without this option, compactions would move all values from blob files into table files.
+    minBlobSize: BLOB_BYTES,
     // One thread flushes memtables, and two compact, so that a long compaction does not stall writes.
     parallelismThreads: 3,
     maxLogFileSize: 1024 * 1024,

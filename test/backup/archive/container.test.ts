@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { z } from "zod";
 import {
@@ -33,7 +33,7 @@ function withField(at: number, value: number): Buffer {
 
 test("a container's header and body round-trip, and the header can be read without the body", async () => {
   await fc.assert(
-    fc.asyncProperty(anyBytes, anyBytes, async (header, body) => {
+    fc.property(anyBytes, anyBytes, async (header, body) => {
       const bytes = await packContainer("log", { header, body });
       expect(await unpack(bytes)).toEqual([header, body]);
       const end = headerEndOf("log", { key, bytes: bytes.subarray(0, 137) });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { listLogsBackwards, newestLogKeys, readLogHeader } from "../../../backup/archive/log-reader.ts";
 import { logKey } from "../../../backup/archive/names.ts";
@@ -18,7 +18,7 @@ test("log objects are listed newest first, from the end or from a given key, and
     fc.nat(20).map((n) => n * 300_000),
   );
   await fc.assert(
-    fc.asyncProperty(fc.uniqueArray(anyTime), fc.nat(), async (times, pick) => {
+    fc.property(fc.uniqueArray(anyTime), fc.nat(), async (times, pick) => {
       const keys = times.map(keyAt).sort().reverse();
       const store = storeOf([...keys, `${TABLE}log/0`, `${TABLE}log/README`, `${TABLE}log/old/${keyAt(5).slice(-31)}`]);
       expect(await newestLogKeys(store, TABLE, { count: 3 })).toEqual(keys.slice(0, 3));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import * as names from "../../../backup/archive/names.ts";
 
@@ -15,8 +15,8 @@ test("object keys follow the archive format", () => {
   expect(names.baseDoneKey(base)).toBe("c/7-ab/base/00003/00000000001234-0123456789abcdef/done.json");
 });
 
-test("log object keys sort by time, and parseStamp recovers their time and run id", () => {
-  fc.assert(
+test("log object keys sort by time, and parseStamp recovers their time and run id", async () => {
+  await fc.assert(
     fc.property(anyStamp, anyStamp, (a, b) => {
       expect(names.parseStamp(names.logKey("t/", a))).toEqual(a);
       expect(names.logKey("t/", a) > names.logKeyBefore("t/", b.timeMs)).toBe(a.timeMs >= b.timeMs);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { packContainer, unpackHeader } from "../../../backup/archive/container.ts";
 import {
@@ -52,7 +52,7 @@ async function readPart(bytes: Buffer) {
 
 test("log objects and base copy parts round-trip through packing and unpacking", async () => {
   await fc.assert(
-    fc.asyncProperty(anyLog, anyPart, async (log, part) => {
+    fc.property(anyLog, anyPart, async (log, part) => {
       expect(await readLog(await packLog(log.header, log.body))).toEqual({ header: log.header, entries: log.entries });
       expect(await readPart(await packPart(part.header, part.body))).toEqual({
         header: part.header,
@@ -70,7 +70,7 @@ test("an object with mutated contents and a valid checksum is either parsed or r
     put: fc.uint8Array({ maxLength: 4 }),
   });
   await fc.assert(
-    fc.asyncProperty(anyLog, anyPart, anyEdit, async (log, part, { isOfBody, at, cut, put }) => {
+    fc.property(anyLog, anyPart, anyEdit, async (log, part, { isOfBody, at, cut, put }) => {
       const edit = (bytes: Buffer) => {
         const start = at % (bytes.length + 1);
         return Buffer.concat([bytes.subarray(0, start), put, bytes.subarray(start + cut)]);

@@ -3,7 +3,7 @@
  * A restore must include every write before the requested time, or fail with an error that names the clock.
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
 import { ArchiverWorld, DAY_MS } from "../../support/backup/archiver-world.ts";
@@ -171,7 +171,7 @@ test("however the clocks jump, a successful restore includes every write from be
     fc.constantFrom("write", "write", "idle", "failOver", "restart"),
     fc.record({ party: fc.nat(3), offsetMs: fc.constantFrom(0, 0, 600_000, HOUR_MS, 30 * DAY_MS, -HOUR_MS) }),
   );
-  const property = fc.asyncProperty(fc.array(step, { minLength: 8, maxLength: 16 }), async (story) => {
+  const property = fc.property(fc.array(step, { minLength: 8, maxLength: 16 }), async (story) => {
     const world = await startWorld();
     const times: number[] = [];
     for (const one of story) {

@@ -1,6 +1,6 @@
 /** Tests the archiver against real data planes. Every moment in the windows that it reports must be restorable. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { CatalogTable } from "../../../backup/archive/catalog.ts";
 import { readTable } from "../../../backup/archive/documents.ts";
@@ -351,7 +351,7 @@ test("under any mix of faults, every moment in a window restores a state that th
     "outage",
     "dropLog",
   ];
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.nat(),
     fc.array(fc.constantFrom(...steps), { minLength: 15, maxLength: 30 }),
     async (seed, story) => {

@@ -1,6 +1,6 @@
 /** Tests named backups against real data planes. A ready backup must restore exactly the state at the time of its request. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { latestEntryMs } from "../../../backup/archive/core/named-place.ts";
 import { readNamedBackup } from "../../../backup/archive/documents.ts";
@@ -203,7 +203,7 @@ describe("a named backup with recorded log positions", () => {
     const steps = fc.array(fc.constantFrom("write", "failOver", "loseTail", "kill", "outage", "clock"), {
       maxLength: 5,
     });
-    const property = fc.asyncProperty(fc.nat(), steps, steps, async (seed, before, after) => {
+    const property = fc.property(fc.nat(), steps, steps, async (seed, before, after) => {
       const { world } = await startWorld({ copyEveryMs: 4000 });
       let repair = (): void => {};
       const play = async (story: readonly string[]) => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseStoreAddress } from "../../../backup/store/store-address.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
@@ -44,9 +44,9 @@ test.each([
   expect(parse).not.toThrow("hidden");
 });
 
-test("parseStoreAddress returns an address or throws an OperatingError for any input", () => {
+test("parseStoreAddress returns an address or throws an OperatingError for any input", async () => {
   const anyText = fc.string({ unit: fc.constantFrom(..."ab/.:@%2f[] \\\0ü") });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom("s3://", "file://", "file:///", ""), anyText, anyText, (scheme, rest, host) => {
       try {
         parseStoreAddress({ ...UNSET, url: scheme + rest, endpoint: scheme === "s3://" ? `http://${host}` : "" });

@@ -1,6 +1,6 @@
 /** Tests the conversion between the console's views and their URL fragments. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { indexParam, nodeLink, parseRoute, tableLink } from "../../../console/page/core/route.ts";
 import { budget } from "../../support/random-budget.ts";
@@ -20,18 +20,18 @@ test.each([
   expect(parseRoute(fragment).view).toBe(view);
 });
 
-test("links to nodes and tables round-trip through parseRoute, whatever characters they contain", () => {
+test("links to nodes and tables round-trip through parseRoute, whatever characters they contain", async () => {
   const text = fc.string({ minLength: 1, unit: "grapheme" });
   const property = fc.property(text, text, (table, q) => {
     expect(parseRoute(tableLink(table, { q, empty: "" }))).toEqual({ view: "table", table, params: { q } });
     expect(parseRoute(nodeLink(table))).toEqual({ view: "node", node: table, params: {} });
   });
-  fc.assert(property, { numRuns: budget(300) });
+  await fc.assert(property, { numRuns: budget(300) });
 });
 
-test("parseRoute returns a view for any URL fragment", () => {
+test("parseRoute returns a view for any URL fragment", async () => {
   const fragment = fc.string({ unit: fc.constantFrom("#", "/", "?", "%", "=", "&", "tables", "\n", "\ud800", "E0") });
-  fc.assert(
+  await fc.assert(
     fc.property(fragment, (text) => typeof parseRoute(text).view === "string"),
     { numRuns: budget(1000) },
   );

@@ -1,6 +1,6 @@
 /** Compares the grid of the slot map with a simple model that handles one slot at a time. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { SlotMap, SlotState } from "../../../console/api/views.ts";
 import {
@@ -36,7 +36,7 @@ function mapOf(slots: readonly { leader: number; followers: number[]; state: Slo
   };
 }
 
-test("where the slot grid groups slots, a cell shows their highest value and a column shows their worst state", () => {
+test("where the slot grid groups slots, a cell shows their highest value and a column shows their worst state", async () => {
   const property = fc.property(
     fc.array(slotArbitrary, { minLength: 1, maxLength: 200, size: "max" }),
     fc.nat(),
@@ -63,7 +63,7 @@ test("where the slot grid groups slots, a cell shows their highest value and a c
       }
     },
   );
-  fc.assert(property, { numRuns: budget(100) });
+  await fc.assert(property, { numRuns: budget(100) });
 });
 
 test("one large or offline slot among 16,384 is visible in the grid, and one zoom step shows it by itself", () => {

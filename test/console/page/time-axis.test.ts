@@ -1,6 +1,6 @@
 /** Tests the labels on the time axis of a chart. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { CHARACTER_PIXELS, listTimeLabels } from "../../../console/page/core/time-axis.ts";
 import { budget } from "../../support/random-budget.ts";
@@ -16,7 +16,7 @@ test.each([
   expect(labels.map(({ text }) => text)).toEqual(texts);
 });
 
-test("time labels stay within the axis and do not overlap, at any span and width", () => {
+test("time labels stay within the axis and do not overlap, at any span and width", async () => {
   const span = fc.double({ min: 0, max: 11, noNaN: true }).map((power) => Math.round(10 ** power));
   const property = fc.property(span, fc.nat(3000), fc.nat(40), (spanMs, widthPixels, endPixels) => {
     const labels = listTimeLabels({ fromMs: UNTIL_MS - spanMs, untilMs: UNTIL_MS, widthPixels, endPixels });
@@ -26,5 +26,5 @@ test("time labels stay within the axis and do not overlap, at any span and width
     const all = labels.length === 0 ? [] : [0, ...edges, widthPixels - endPixels];
     expect(all).toEqual(all.toSorted((a, b) => a - b));
   });
-  fc.assert(property, { numRuns: budget(300) });
+  await fc.assert(property, { numRuns: budget(300) });
 });

@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { BoundedQueue } from "../../../node/base/bounded-queue.ts";
 import { budget } from "../../support/random-budget.ts";
 
-test("a BoundedQueue is first-in, first-out, and rejects items beyond its count or weight limit", () => {
+test("a BoundedQueue is first-in, first-out, and rejects items beyond its count or weight limit", async () => {
   const step = fc.oneof(fc.record({ push: fc.nat(50) }), fc.constant("shift" as const));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 3000 }), (steps) => {
       const queue = new BoundedQueue<number>({ maxCount: 1500, maxWeight: 20_000 });
       const model: number[] = [];

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
 import { radixSortIndexes } from "../../../node/base/radix-sort.ts";
@@ -16,7 +16,7 @@ function sortKeys(keys: readonly Buffer[]) {
   return { steps: radixSortIndexes(keys.length, { compare, wordAt }), compare };
 }
 
-test("radix sort matches a comparison sort, even with equal keys, trailing zeros and long common prefixes", () => {
+test("radix sort matches a comparison sort, even with equal keys, trailing zeros and long common prefixes", async () => {
   const shape = fc.record({
     seed: fc.nat(),
     count: fc.oneof(fc.nat(100), fc.nat(6000)),
@@ -24,7 +24,7 @@ test("radix sort matches a comparison sort, even with equal keys, trailing zeros
     alphabet: fc.constantFrom([0], [0, 1], [0, 127, 128, 255], [...Array(256).keys()]),
     maxBytes: fc.constantFrom(1, 5, 12),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(shape, ({ seed, count, prefixBytes, alphabet, maxBytes }) => {
       const random = new Prng(seed);
       const draw = () => alphabet[random.nextUint32() % alphabet.length] as number;

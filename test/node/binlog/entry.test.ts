@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { crc32 } from "../../../node/base/bytes/crc32.ts";
@@ -42,7 +42,7 @@ test("an entry is encoded as in the example in binlog.md", () => {
   expect(crc32(body, 0, body.length)).toBe(0x8d2b38d4);
 });
 
-test("an entry's header and commands round-trip through encoding", () => {
+test("an entry's header and commands round-trip through encoding", async () => {
   const part = fc.uint8Array({ maxLength: 200 }).map((bytes) => Buffer.from(bytes));
   const command = fc.array(part, { minLength: 1, maxLength: 20 });
   const u48 = fc.integer({ min: 0, max: 2 ** 48 });
@@ -57,7 +57,7 @@ test("an entry's header and commands round-trip through encoding", () => {
     previousCrc: u32,
     level: fc.integer({ min: 0, max: 65535 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(header, fc.array(command, { minLength: 1, maxLength: 4 }), (fields, commands) => {
       const body = encode(fields, ...commands.map((parts) => Argv.of(...parts)));
       expect(isWellFormedEntry(body, scratch)).toBe(true);

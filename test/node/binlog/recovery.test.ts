@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { crc32 } from "../../../node/base/bytes/crc32.ts";
@@ -371,7 +371,7 @@ test("after a power cut, the log holds a prefix of the writes that includes ever
   );
   const policy = fc.constantFrom<FsyncPolicy>("always", "everysec", "no");
   await fc.assert(
-    fc.asyncProperty(policy, fc.array(step, { maxLength: 60 }), async (fsync, steps) => {
+    fc.property(policy, fc.array(step, { maxLength: 60 }), async (fsync, steps) => {
       const machine = new TestLog();
       let log = machine.open({ fsync, segmentBytes: 400, tailBytes: 0 });
       // Make the first segment durable, because recovery rejects a log that has lost its first file but not the next.

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { nextTurn } from "../../../node/base/clock.ts";
@@ -152,7 +152,7 @@ test("after a power cut that keeps any sectors of the overwritten zeros, the log
   );
   let cutsOverZeros = 0;
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 40, size: "max" }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 40, size: "max" }), async (steps) => {
       let machine = new TestLog();
       let log = machine.open({ segmentBytes: 24 * KIB });
       await log.syncer.sync();

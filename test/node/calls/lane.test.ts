@@ -1,6 +1,6 @@
 /** Tests that one client's calls stay in order, whatever they wait for and whichever nodes lead their slots. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { tableId } from "../../../node/meta/ids.ts";
@@ -47,7 +47,7 @@ test("pipelines get the same replies as from a single Redis despite leader chang
   const steps = fc.array(fc.record({ kind, slot: fc.nat(3), who: fc.nat(2) }), { minLength: 20, maxLength: 80 });
   let round = 0;
   await fc.assert(
-    fc.asyncProperty(steps, async (all) => {
+    fc.property(steps, async (all) => {
       round++;
       const lengths = new Map<string, number>();
       const expected = ["", "", ""];

@@ -1,6 +1,6 @@
 /** Tests the replies that clients get while slots change their leaders. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, describe, expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import type { RespClient } from "../../support/clients/resp-client.ts";
@@ -59,7 +59,7 @@ test.each([0, 1])(
       cluster.serve(slot, leaders[slot]);
     };
     const lengths = new Map<string, number>();
-    const property = fc.asyncProperty(steps, async (all) => {
+    const property = fc.property(steps, async (all) => {
       const expected = ["", "", ""];
       for (const { kind, slot, who } of all) {
         if (kind === "turn") await nextTurn();

@@ -1,6 +1,6 @@
 /** Tests WATCH and EXEC while the watched slot changes its leader. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, describe, test } from "vitest";
 import type { RespClient } from "../../support/clients/resp-client.ts";
 import { MovingSlots } from "../../support/nodes/moving-slots.ts";
@@ -199,7 +199,7 @@ test(
       leader = (leader + by) % 3;
       cluster.move(0, leader);
     };
-    const property = fc.asyncProperty(anyRound, async ({ node, first, steps, isExecFenced }) => {
+    const property = fc.property(anyRound, async ({ node, first, steps, isExecFenced }) => {
       const client = clients[node] as RespClient;
       const watched = new Set<string>();
       let isTouched = false;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import {
@@ -37,9 +37,9 @@ test("an integer argument must be in canonical form and fit in 64 bits", () => {
   expect(integerOf("-9223372036854775808")).toBe(-9223372036854775808n);
 });
 
-test("every 64-bit integer is parsed from its text, and a larger value is rejected", () => {
+test("every 64-bit integer is parsed from its text, and a larger value is rejected", async () => {
   const int64 = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });
-  fc.assert(fc.property(int64, (value) => BigInt(integerOf(String(value)) ?? -1n) === value));
+  await fc.assert(fc.property(int64, (value) => BigInt(integerOf(String(value)) ?? -1n) === value));
   expect(narrowInteger(2n ** 63n)).toBeUndefined();
   expect(narrowInteger(5n)).toBe(5);
 });
@@ -85,9 +85,9 @@ test("a long run of digits with an invalid last character is rejected in linear 
   expect(doubleOf(`0x${digits}g`)).toBeUndefined();
 });
 
-test("every finite double is read back from its shortest text", () => {
+test("every finite double is read back from its shortest text", async () => {
   const finite = fc.double({ noNaN: true, noDefaultInfinity: true });
-  fc.assert(fc.property(finite, (value) => doubleOf(String(value)) === value));
+  await fc.assert(fc.property(finite, (value) => doubleOf(String(value)) === value));
 });
 
 test("option words are matched exactly, except for case", () => {

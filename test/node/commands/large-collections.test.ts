@@ -2,7 +2,7 @@
  * Tests the code paths for large collections, which sort, build whole trees or search leaf by leaf. Arrays serve as the model.
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { hash32 } from "../../../node/base/bytes/hash.ts";
 import { RDB_TYPE, RdbWriter } from "../../../node/base/bytes/rdb-payload.ts";
@@ -72,8 +72,8 @@ function payloadOf(type: number, members: readonly Scored[]): Buffer {
   return writer.finish(9);
 }
 
-test("stored unions, intersections and differences of large collections agree with a reference model", () => {
-  fc.assert(
+test("stored unions, intersections and differences of large collections agree with a reference model", async () => {
+  await fc.assert(
     fc.property(drawMembers(700), drawMembers(700), (one, other) => {
       const runner = makeRunner();
       const [first, second] = [new Map(one), new Map(other)];
@@ -132,9 +132,9 @@ test("ZUNION of many small collections does not allocate a buffer for each of th
   expect(allocate.mock.calls.length).toBeLessThan(keys.length / 10);
 });
 
-test("RESTORE gives the same value at feature levels 4 and 5, but uses fewer pages at level 5", () => {
+test("RESTORE gives the same value at feature levels 4 and 5, but uses fewer pages at level 5", async () => {
   const types = fc.constantFrom(RDB_TYPE.set, RDB_TYPE.hash, RDB_TYPE.zset, RDB_TYPE.list);
-  fc.assert(
+  await fc.assert(
     fc.property(drawMembers(2200), types, (members, type) => {
       const runners = [makeRunner({ level: 4 }), makeRunner()];
       const [earlier, later] = runners.map((runner) => {
@@ -190,9 +190,9 @@ test.each([1, 20])(
   },
 );
 
-test("a large ZREMRANGEBYRANK gives the same result at feature levels 4 and 5, but rebuilds the tree only at level 5", () => {
+test("a large ZREMRANGEBYRANK gives the same result at feature levels 4 and 5, but rebuilds the tree only at level 5", async () => {
   const range = fc.tuple(fc.nat(400), fc.nat(900)).map(([from, count]) => [from, from + count] as const);
-  fc.assert(
+  await fc.assert(
     fc.property(drawMembers(1200), range, (members, [from, last]) => {
       for (const level of [4, 5]) {
         const runner = makeRunner({ level });
@@ -218,7 +218,7 @@ test("a large ZREMRANGEBYRANK gives the same result at feature levels 4 and 5, b
   expect(treeCounts).toEqual([2, 3]);
 });
 
-test("LPOS, LINSERT and LREM on a list of many pages agree with a reference model", () => {
+test("LPOS, LINSERT and LREM on a list of many pages agree with a reference model", async () => {
   const texts = [
     "",
     "\0",
@@ -237,7 +237,7 @@ test("LPOS, LINSERT and LREM on a list of many pages agree with a reference mode
     rank: fc.constantFrom(1, 2, 30, -1, -2, -30),
     maxLength: fc.constantFrom(0, 1, 57, 400, 5000),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(search, ({ seed, wanted, rank, maxLength }) => {
       const random = new Prng(seed);
       const runner = makeRunner();

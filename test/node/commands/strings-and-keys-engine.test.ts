@@ -1,6 +1,6 @@
 /** Compares string and key commands with `KeyModel`, on the real engine with a tiny cache, flushes and crashes. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { keyCommands } from "../../../node/commands/keys/keys.ts";
 import { stringCommands } from "../../../node/commands/string/strings.ts";
@@ -30,7 +30,7 @@ test("random string and key commands agree with a reference model across flushes
   const between = fc.constantFrom("nothing", "nothing", "nothing", "flush", "restart");
   const run = fc.array(fc.tuple(keyStep, fc.integer({ min: 0, max: 300 }), between), { minLength: 1, maxLength: 40 });
   await fc.assert(
-    fc.asyncProperty(run, fc.boolean(), async (steps, isSlow) => {
+    fc.property(run, fc.boolean(), async (steps, isSlow) => {
       const commands = new EngineCommands(await EngineHarness.open(options), families);
       const model = new KeyModel();
       let nowMs = commands.harness.nowMs;

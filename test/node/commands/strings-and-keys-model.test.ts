@@ -1,6 +1,6 @@
 /** Compares random string and key commands with `KeyModel` in virtual time, both with and without cache misses. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { keyCommands } from "../../../node/commands/keys/keys.ts";
 import { stringCommands } from "../../../node/commands/string/strings.ts";
@@ -19,9 +19,9 @@ function countTrees(runner: CommandRunner): { readonly stored: number; readonly 
   return { stored: trees.size, described: described.length };
 }
 
-test("random string and key commands agree with a reference model, and leak no B+tree", () => {
+test("random string and key commands agree with a reference model, and leak no B+tree", async () => {
   const run = fc.array(fc.tuple(keyStep, fc.integer({ min: 0, max: 300 })), { minLength: 1, maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(run, (steps) => {
       const runner = new CommandRunner([...stringCommands, ...keyCommands]);
       const model = new KeyModel();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { matchesAll, matchesGlob } from "../../../node/datatypes/glob.ts";
 import { budget } from "../../support/random-budget.ts";
@@ -55,11 +55,11 @@ test.each([
   expect(matches(pattern, text)).toBe(expected);
 });
 
-test("the glob matcher agrees with a naive matcher on non-empty texts", () => {
+test("the glob matcher agrees with a naive matcher on non-empty texts", async () => {
   const letters = fc.constantFrom("a", "b", "?", "*");
   const pattern = fc.array(letters, { maxLength: 8 }).map((parts) => parts.join(""));
   const text = fc.array(fc.constantFrom("a", "b"), { minLength: 1, maxLength: 10 }).map((parts) => parts.join(""));
-  fc.assert(
+  await fc.assert(
     fc.property(pattern, text, (p, t) => matches(p, t) === matchesPlainly(p, t)),
     { numRuns: budget(2000) },
   );

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../../node/datatypes/long-double.ts";
 
@@ -39,7 +39,7 @@ test("infinity can be parsed, but an addition with an infinite operand or result
   expect(add("1.1e4932", "1.1e4932")).toBeUndefined();
 });
 
-test("long double sums of large integers and halves are exact", () => {
+test("long double sums of large integers and halves are exact", async () => {
   const whole = fc.integer({ min: -(2 ** 51), max: 2 ** 51 });
-  fc.assert(fc.property(whole, whole, (a, b) => add(String(a / 2), String(b / 2)) === String((a + b) / 2)));
+  await fc.assert(fc.property(whole, whole, (a, b) => add(String(a / 2), String(b / 2)) === String((a + b) / 2)));
 });

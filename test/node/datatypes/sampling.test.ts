@@ -1,10 +1,10 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { Prng } from "../../../node/base/prng.ts";
 import { samplePositions } from "../../../node/datatypes/sampling.ts";
 
-it("samplePositions returns the requested number of distinct, ascending positions, which depend only on the seed", () => {
-  fc.assert(
+it("samplePositions returns the requested number of distinct, ascending positions, which depend only on the seed", async () => {
+  await fc.assert(
     fc.property(fc.integer(), fc.nat(60), fc.nat(500), (seed, count, more) => {
       const total = count + more;
       const positions = [...samplePositions(new Prng(seed), count, total)];

@@ -1,6 +1,6 @@
 /** Compares the engine with a model, with flushes, evictions, crashes, power cuts and slow reads between the transactions. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import type { Transaction } from "../../../node/engine/transaction.ts";
@@ -17,7 +17,7 @@ for (const [name, options] of Object.entries(CACHES)) {
       let evictionCount = 0;
       let missCount = 0;
       await fc.assert(
-        fc.asyncProperty(fc.array(event, { maxLength: 40, size: "max" }), async (events) => {
+        fc.property(fc.array(event, { maxLength: 40, size: "max" }), async (events) => {
           const first = await EngineHarness.open(options);
           first.slowReads(readUs);
           // Writes and thread-pool reads take a few event-loop iterations, so that commands run while they are in flight.

@@ -1,6 +1,6 @@
 import { readdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
 import { readTopologyFile, writeTopologyFile } from "../../../node/member/topology-file.ts";
 import type { ClusterId } from "../../../node/meta/ids.ts";
@@ -10,7 +10,7 @@ import { canMount, SmallDisk } from "../../support/limits/small-disk.ts";
 import { makeFolder } from "../../support/temporary-folder.ts";
 import { CLUSTER, topologyArbitrary } from "../../support/topology-arbitrary.ts";
 
-const topology = fc.sample(topologyArbitrary(), { numRuns: 1, seed: 4 })[0] as Topology;
+const topology = (await fc.sample(topologyArbitrary(), { numRuns: 1, seed: 4 }))[0] as Topology;
 let directory = "";
 beforeEach(() => {
   directory = makeFolder();

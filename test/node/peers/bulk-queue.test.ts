@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { BulkQueue } from "../../../node/peers/bulk-queue.ts";
 import { FrameWriter } from "../../../node/wire/frame.ts";
@@ -84,7 +84,7 @@ it("a message that waits for earlier small messages holds up no other table", ()
   expect(order()).toEqual([2, 1]);
 });
 
-it("each table's messages arrive intact and in order", () => {
+it("each table's messages arrive intact and in order", async () => {
   const step = fc.record({
     table: fc.integer({ min: 1, max: 4 }),
     sizeBytes: fc.constantFrom(0, 100, PART, PART + 1, 5 * PART),
@@ -104,5 +104,5 @@ it("each table's messages arrive intact and in order", () => {
     expect(byTable(arrived() as typeof sent).join() === byTable(sent).join()).toBe(true);
     expect(queue.sizeBytes).toBe(0);
   });
-  fc.assert(property, { numRuns: budget(40) });
+  await fc.assert(property, { numRuns: budget(40) });
 });

@@ -1,5 +1,5 @@
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
@@ -82,7 +82,7 @@ describe.each(TRANSPORTS)("a link over %s", (_name, tls) => {
   it("executes a command at most once and reports its outcome truthfully, even if the stream is cut or corrupted", async () => {
     const fault = fc.record({ bytes: fc.nat(1500), isToAcceptor: fc.boolean(), flips: fc.boolean() });
     await fc.assert(
-      fc.asyncProperty(fault, fc.integer({ min: 1, max: 30 }), async (where, count) => {
+      fc.property(fault, fc.integer({ min: 1, max: 30 }), async (where, count) => {
         const seen = new Map<string, number>();
         const handlers = answering((argv) => {
           seen.set(argv.text(1), (seen.get(argv.text(1)) ?? 0) + 1);

@@ -1,12 +1,12 @@
 import { randomBytes } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { PieceQueue } from "../../../node/peers/piece-queue.ts";
 import { FRAME_HEADER_BYTES, FrameWriter, PART_BYTES } from "../../../node/wire/frame.ts";
 import { budget } from "../../support/random-budget.ts";
 import { messagesIn } from "../../support/replication/link-ends.ts";
 
-it("a PieceQueue frames messages of any size, and emits at most about 2 × PART_BYTES per call", () => {
+it("a PieceQueue frames messages of any size, and emits at most about 2 × PART_BYTES per call", async () => {
   const size = fc.constantFrom(0, 1, 100, PART_BYTES - 1, PART_BYTES, 3 * PART_BYTES + 1);
   const property = fc.property(fc.array(fc.array(size, { maxLength: 4 }), { maxLength: 3 }), (messages) => {
     const queue = new PieceQueue();
@@ -23,5 +23,5 @@ it("a PieceQueue frames messages of any size, and emits at most about 2 × PART_
     expect(read.map(({ payload }, i) => payload.equals(Buffer.concat(sent[i] ?? [])))).toEqual(sent.map(() => true));
     expect(queue.sizeBytes).toBe(0);
   });
-  fc.assert(property, { numRuns: budget(40) });
+  await fc.assert(property, { numRuns: budget(40) });
 });

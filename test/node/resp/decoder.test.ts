@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { Decoder } from "../../../node/resp/decoder.ts";
 import { commandLimit, type DecoderLimits, FULL_LIMITS, UNAUTHENTICATED_LIMITS } from "../../../node/resp/limits.ts";
@@ -123,7 +123,7 @@ describe("the RESP decoder", () => {
     },
   );
 
-  it("skips an oversized command, reports its size, and continues with the next command", () => {
+  it("skips an oversized command, reports its size, and continues with the next command", async () => {
     const limits = { ...FULL_LIMITS, commandBytes: 40 };
     const fitting = ["a".repeat(10), "b".repeat(10)];
     const large = encode([Buffer.alloc(10), Buffer.from("PING\r\n".repeat(5)), Buffer.alloc(0), Buffer.alloc(100)]);
@@ -131,7 +131,7 @@ describe("the RESP decoder", () => {
     const refusal = [
       `ERR the command has ${large.length} bytes, and the limit is 40: send the data in smaller commands`,
     ];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.nat(), { maxLength: 80 }), (places) => {
         expect(decode(cut(bytes, places), limits)).toEqual({ commands: [refusal, fitting, refusal], error: "" });
       }),
@@ -174,8 +174,8 @@ describe("splitting the input at any points", () => {
     .map((line) => Buffer.from(line));
   const cuts = fc.array(fc.nat(), { maxLength: 40 });
 
-  it("gives the same commands", () => {
-    fc.assert(
+  it("gives the same commands", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.oneof(arrays, inline), { maxLength: 12 }), cuts, (parts, places) => {
         const bytes = Buffer.concat(parts);
         const whole = decode([bytes]);
@@ -185,10 +185,10 @@ describe("splitting the input at any points", () => {
     );
   });
 
-  it("gives the same commands if some chunks are queued before they are decoded", () => {
+  it("gives the same commands if some chunks are queued before they are decoded", async () => {
     const words = Array.from({ length: 100 }, (_, i) => String(i).repeat(1000));
     const bytes = Buffer.concat(words.map((word) => encode([Buffer.from(word)])));
-    fc.assert(
+    await fc.assert(
       fc.property(cuts, fc.nat(10), (places, period) => {
         const decoder = new Decoder();
         const seen: string[] = [];
@@ -203,7 +203,7 @@ describe("splitting the input at any points", () => {
     );
   });
 
-  it("gives the same commands and errors for invalid input", () => {
+  it("gives the same commands and errors for invalid input", async () => {
     const piece = fc.oneof(
       fc.constantFrom(
         "*",
@@ -223,7 +223,7 @@ describe("splitting the input at any points", () => {
       ),
       fc.string({ unit: "binary", maxLength: 5 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece, { maxLength: 40 }), cuts, (pieces, places) => {
         const bytes = Buffer.from(pieces.join(""), "latin1");
         expect(decode(cut(bytes, places))).toEqual(decode([bytes]));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { headerNumber, isErrorReply, lineEnd, replyEnd } from "../../../node/resp/reply-scan.ts";
@@ -26,8 +26,8 @@ const { value } = fc.letrec<{ value: Value }>((tie) => ({
   ),
 }));
 
-it("replyEnd finds the end of each of several consecutive replies", () => {
-  fc.assert(
+it("replyEnd finds the end of each of several consecutive replies", async () => {
+  await fc.assert(
     fc.property(fc.array(value, { maxLength: 6 }), fc.constantFrom(2 as const, 3 as const), (values, protocol) => {
       const reply = new ReplyWriter(testMemory);
       reply.protocol = protocol;

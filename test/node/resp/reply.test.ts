@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { formatDouble, type Protocol, ReplyWriter } from "../../../node/resp/reply.ts";
 import { testMemory } from "../../support/limits/test-memory.ts";
@@ -52,9 +52,9 @@ it("the reply buffer grows as needed and keeps its contents", () => {
   expect(text).toBe(`+OK\r\n$300000\r\n${"x".repeat(300_000)}\r\n$200000\r\n${"y".repeat(200_000)}\r\n`);
 });
 
-it("short replies are written intact at the boundary where the reply buffer must grow", () => {
+it("short replies are written intact at the boundary where the reply buffer must grow", async () => {
   const bytes = Buffer.alloc(70_000, 97);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.integer({ min: 65_500, max: 65_540 }), (size) => {
       const reply = new ReplyWriter(testMemory);
       reply.raw(bytes, 0, size);

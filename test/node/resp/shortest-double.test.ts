@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { formatShortestDouble } from "../../../node/resp/shortest-double.ts";
 import { decodeReplies } from "../../support/clients/reply-decoder.ts";
@@ -27,9 +27,9 @@ it.each([
   expect(formatShortestDouble(value)).toBe(text);
 });
 
-it("the output of formatShortestDouble parses back to the same double", () => {
+it("the output of formatShortestDouble parses back to the same double", async () => {
   const doubles = fc.double({ noNaN: true, noDefaultInfinity: true });
-  fc.assert(
+  await fc.assert(
     fc.property(doubles, (value) => Object.is(Number(formatShortestDouble(value)), value)),
     { numRuns: budget(2000) },
   );

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { RdbWriter } from "../../../node/base/bytes/rdb-payload.ts";
 import { codeOf } from "../../../node/base/errors.ts";
@@ -130,7 +130,7 @@ describe("the stored bytes of a function library", () => {
     expect(decodeLibrary("n", encodeLibrary(example))).toEqual(example);
   });
 
-  it("cause an error reply, not a crash, if they are damaged", () => {
+  it("cause an error reply, not a crash, if they are damaged", async () => {
     const check = (bytes: number[]) => {
       try {
         expect(decodeLibrary("n", Buffer.from([1, ...bytes])).code.length).toBeLessThan(bytes.length);
@@ -142,6 +142,6 @@ describe("the stored bytes of a function library", () => {
       const codes = readFunctionDump(writer.finish(10));
       expect(typeof codes === "string" ? codes.startsWith("ERR ") : codes.length > 0).toBe(true);
     };
-    fc.assert(fc.property(anyBytes, check), { numRuns: budget(500) });
+    await fc.assert(fc.property(anyBytes, check), { numRuns: budget(500) });
   });
 });

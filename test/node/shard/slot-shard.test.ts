@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { present } from "../../../node/base/assert.ts";
@@ -304,7 +304,7 @@ test("after any crash, the data reflects a prefix of the writes that includes ev
     { weight: 1, arbitrary: fc.record({ kind: fc.constant("power" as const), seed: fc.nat() }) },
   );
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 50 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 50 }), async (steps) => {
       let node = await leadSlots({ fsync: "always", segmentBytes: 2000 });
       const contents = () => [0, 1, 2].map((slot) => node.execute(slot, "MGET", "a", "b", "c").reply);
       let acknowledged = contents();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { DurationHistogram } from "../../../node/base/durations.ts";
 import { finishSteps } from "../../../node/base/steps.ts";
@@ -48,14 +48,14 @@ test("the label of the (other) series is not a valid table name", () => {
   expect(tableNameSchema.safeParse(OTHER_TABLES).success).toBe(false);
 });
 
-test("counters never decrease or count twice as tables move in and out of the (other) series", () => {
+test("counters never decrease or count twice as tables move in and out of the (other) series", async () => {
   const change = fc.record({
     name: fc.constantFrom(...NAMES),
     what: fc.constantFrom("use", "use", "use", "delete", "replace"),
     count: fc.nat(300),
   });
   const round = fc.record({ changes: fc.array(change), limit: fc.nat(5), elapsedMs: fc.nat(7_200_000) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(round, { minLength: 5 }), (rounds) => {
       const series = new TableSeries(0);
       const tables = new Map<string, ReturnType<typeof tableNamed>>();

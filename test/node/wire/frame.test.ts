@@ -1,7 +1,7 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { crc32 } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { FRAME_HEADER_BYTES, FrameReader, FrameWriter, MAX_FRAME_PAYLOAD_BYTES } from "../../../node/wire/frame.ts";
@@ -58,8 +58,8 @@ describe("frames", () => {
     );
   });
 
-  it("are decoded correctly however the stream is split into chunks", () => {
-    fc.assert(
+  it("are decoded correctly however the stream is split into chunks", async () => {
+    await fc.assert(
       fc.property(
         fc.array(anyMessage, { maxLength: 20 }),
         fc.array(fc.integer({ min: 1, max: 60 }), { minLength: 1, maxLength: 5 }),
@@ -99,8 +99,8 @@ describe("frames", () => {
     expect(read.find(({ id }) => id === long.length)?.payload.equals(long)).toBe(true);
   });
 
-  it("with a corrupted byte are never delivered", () => {
-    fc.assert(
+  it("with a corrupted byte are never delivered", async () => {
+    await fc.assert(
       fc.property(anyMessage, fc.nat(), fc.integer({ min: 1, max: 255 }), (message, where, flip) => {
         const stream = framesOf([message]);
         const at = where % stream.length;

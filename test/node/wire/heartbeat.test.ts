@@ -1,6 +1,6 @@
 /** The golden bytes are those that release 0.7.0 sends and expects. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { heartbeatCodec, heartbeatReplyCodec } from "../../../node/wire/heartbeat.ts";
 import { anyU32, anyU64, describeCodec } from "../../support/replication/codec-suite.ts";
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { ByteReader } from "../../../node/base/bytes/byte-reader.ts";
 import { handshakeRefusedCodec } from "../../../node/wire/handshake-messages.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { codeOf } from "../../../node/base/errors.ts";
@@ -14,10 +14,10 @@ function cutAt(pieces: readonly Buffer[], cuts: readonly number[]): Buffer[] {
   return places.map((place, i) => whole.subarray(place, places[i + 1]));
 }
 
-it("a request that is encoded in pieces has the same bytes as one encoded at once", () => {
+it("a request that is encoded in pieces has the same bytes as one encoded at once", async () => {
   const argument = fc.constantFrom(0, 3, 4096, 4097).map((size) => Buffer.alloc(size, "abc"));
   const anyCommands = fc.array(fc.array(argument, { minLength: 1, maxLength: 4 }), { maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(anyCommands, (all) => {
       const commands = all.map((parts) => Argv.of(...parts));
       const message = {
@@ -35,8 +35,8 @@ it("a request that is encoded in pieces has the same bytes as one encoded at onc
   );
 });
 
-it("a reply decodes to the same bytes however it is fragmented", () => {
-  fc.assert(
+it("a reply decodes to the same bytes however it is fragmented", async () => {
+  await fc.assert(
     fc.property(fc.array(anyBytes), fc.array(fc.nat()), fc.nat(1023), (reply, cuts, first) => {
       const whole = Buffer.concat(reply);
       const alone = forwardReplyCodec.readPieces?.(cutAt(forwardReplyPieces(reply), cuts));
@@ -52,8 +52,8 @@ it("a reply decodes to the same bytes however it is fragmented", () => {
 
 it.each([forwardReplyCodec, forwardRunReplyCodec])(
   "decoding random fragments throws no error other than PeerProtocolError",
-  (codec) => {
-    fc.assert(
+  async (codec) => {
+    await fc.assert(
       fc.property(fc.constantFrom("", "0001"), fc.array(anyBytes), (head, pieces) => {
         try {
           codec.readPieces?.([Buffer.from(head, "hex"), ...pieces]);

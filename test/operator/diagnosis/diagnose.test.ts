@@ -1,6 +1,6 @@
 /** Tests properties of the diagnosis on random clusters, and the rules that no test with a manager covers. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Finding, findingSchema } from "../../../node/meta/api/findings-api.ts";
 import type { NodeLoad, NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
@@ -72,8 +72,8 @@ describe("over random clusters", () => {
           status,
         ),
     );
-  const check = (holds: (replies: Replies, findings: Finding[]) => void) =>
-    fc.assert(
+  const check = async (holds: (replies: Replies, findings: Finding[]) => void) =>
+    await fc.assert(
       fc.property(clusters, (replies) => holds(replies, findingsOfCluster(replies))),
       { numRuns: budget(150) },
     );
@@ -114,8 +114,8 @@ describe("over random clusters", () => {
       }
     }));
 
-  test("a healthy cluster of any size has no findings", () =>
-    fc.assert(
+  test("a healthy cluster of any size has no findings", async () =>
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 9 }), fc.nat(20), fc.nat(79), (nodeCount, tableCount, busyPercent) => {
         const nodes = Array.from({ length: nodeCount }, (_, i) =>
           loaded(i, { ...disk("Ok"), thread: { busyPercent } }),

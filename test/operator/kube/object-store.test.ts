@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { KubeObject } from "../../../operator/kube/core/api-object.ts";
 import { MAX_TOMBSTONES, ObjectStore, type StoreChange } from "../../../operator/kube/object-store.ts";
@@ -143,35 +143,39 @@ test("the store strips `metadata.managedFields` from cached objects", () => {
   expect(store.get("ns", "a")?.metadata.managedFields).toBeUndefined();
 });
 
-test("the store converges although events arrive late, twice or out of order", () => {
+test("the store converges although events arrive late, twice or out of order", async () => {
   // "hide" means that the object loses the selected label.
   // The watch reports that as a deletion, but the next put has the same UID.
   const kind = fc.constantFrom("put", "delete", "hide");
   const step = fc.record({ name: fc.constantFrom("a", "b", "c"), kind });
-  fc.assert(
-    fc.property(fc.array(step, { maxLength: 30 }), fc.infiniteStream(fc.nat({ max: 20 })), (steps, shifts) => {
-      const truth = new Map<string, KubeObject>();
-      const uids = new Map<string, string>();
-      const events = steps.flatMap(({ name, kind }, at): { isDelete: boolean; object: KubeObject }[] => {
-        const uid = uids.get(name) ?? `uid-${at}`;
-        const next = object(name, at, { uid });
-        if (kind === "delete") uids.delete(name);
-        else uids.set(name, uid);
-        if (kind !== "put") return truth.delete(name) ? [{ isDelete: true, object: next }] : [];
-        truth.set(name, next);
-        return [{ isDelete: false, object: next }];
-      });
-      // Deliver each event twice, with random delays.
-      const delivered = events
-        .flatMap((event, at) => [at, at + 3].map((base) => ({ event, order: base + (shifts.next().value ?? 0) })))
-        .sort((a, b) => a.order - b.order);
-      const store = storeOf();
-      for (const { event } of delivered) {
-        if (event.isDelete) store.remove(structuredClone(event.object));
-        else store.put(structuredClone(event.object));
-      }
-      const known = new Map(store.all().map((one) => [one.metadata.name, one.metadata.resourceVersion]));
-      expect(known).toEqual(new Map([...truth].map(([name, one]) => [name, one.metadata.resourceVersion])));
-    }),
+  await fc.assert(
+    fc.property(
+      fc.array(step, { maxLength: 30 }),
+      fc.iterator(fc.nat({ max: 20 }), { minLength: Number.POSITIVE_INFINITY }),
+      (steps, shifts) => {
+        const truth = new Map<string, KubeObject>();
+        const uids = new Map<string, string>();
+        const events = steps.flatMap(({ name, kind }, at): { isDelete: boolean; object: KubeObject }[] => {
+          const uid = uids.get(name) ?? `uid-${at}`;
+          const next = object(name, at, { uid });
+          if (kind === "delete") uids.delete(name);
+          else uids.set(name, uid);
+          if (kind !== "put") return truth.delete(name) ? [{ isDelete: true, object: next }] : [];
+          truth.set(name, next);
+          return [{ isDelete: false, object: next }];
+        });
+        // Deliver each event twice, with random delays.
+        const delivered = events
+          .flatMap((event, at) => [at, at + 3].map((base) => ({ event, order: base + (shifts.next().value ?? 0) })))
+          .sort((a, b) => a.order - b.order);
+        const store = storeOf();
+        for (const { event } of delivered) {
+          if (event.isDelete) store.remove(structuredClone(event.object));
+          else store.put(structuredClone(event.object));
+        }
+        const known = new Map(store.all().map((one) => [one.metadata.name, one.metadata.resourceVersion]));
+        expect(known).toEqual(new Map([...truth].map(([name, one]) => [name, one.metadata.resourceVersion])));
+      },
+    ),
   );
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { decodeTopology } from "../../../node/meta/topology/codec.ts";
@@ -7,7 +7,7 @@ import type { Topology } from "../../../node/meta/topology/topology.ts";
 import { TopologyFeed } from "../../../operator/manager/topology-feed.ts";
 import { topologyArbitrary } from "../../support/topology-arbitrary.ts";
 
-const base = { ...(fc.sample(topologyArbitrary(), { numRuns: 1, seed: 5 })[0] as Topology), epoch: 1 };
+const base = { ...((await fc.sample(topologyArbitrary(), { numRuns: 1, seed: 5 }))[0] as Topology), epoch: 1 };
 const at = (epoch: number): Topology => ({ ...base, epoch, managers: [`http://m${epoch}:9230`] });
 const never = new AbortController().signal;
 

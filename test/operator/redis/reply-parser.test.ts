@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { codeOf } from "../../../node/base/errors.ts";
 import { ErrorReply, PLAIN_REPLIES, type Reply, ReplyParser } from "../../../operator/redis/reply-parser.ts";
@@ -29,8 +29,8 @@ const { reply } = fc.letrec<{ reply: Reply }>((tie) => ({
   ),
 }));
 
-test("replies round-trip through the parser at any chunk size", () => {
-  fc.assert(
+test("replies round-trip through the parser at any chunk size", async () => {
+  await fc.assert(
     fc.property(fc.array(reply), fc.integer({ min: 1, max: 40 }), (replies, chunkBytes) => {
       expect(parse(replies.map(encode).join(""), chunkBytes)).toEqual(replies);
     }),
@@ -42,12 +42,12 @@ test("the parser drops a reply that exceeds the size limit, and still parses the
   expect(parse(replies.map(encode).join(""), 7, 1000)).toEqual([undefined, 1, undefined, undefined, [3]]);
 });
 
-test("input that is not RESP is refused with NotRedis", () => {
+test("input that is not RESP is refused with NotRedis", async () => {
   for (const text of ["HTTP/1.1", "$x\r\n", "*1\r\n".repeat(100), "+".repeat(70_000)]) {
     expect(() => parse(text, 1000)).toThrow("not in the Redis protocol");
   }
   const unit = fc.constantFrom("*", "$", ":", "-", "1", "2", "99999999999", "\r\n", "\n", "x");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit, maxLength: 30 }), (text) => {
       try {
         parse(text, 3, 1000);

@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { growSpread, placesToRemove, shareOut, totalOf } from "../../../operator/resources/node-spread.ts";
 
 const zoneNames = fc.uniqueArray(fc.constantFrom("a", "b", "c", "d"), { maxLength: 4 });
 
-test("growSpread keeps existing nodes, balances zones with new ones, and ignores the order of zones", () => {
-  fc.assert(
+test("growSpread keeps existing nodes, balances zones with new ones, and ignores the order of zones", async () => {
+  await fc.assert(
     fc.property(zoneNames, fc.nat(12), fc.nat(12), (zones, first, more) => {
       const before = growSpread(new Map(), zones, first);
       const after = growSpread(before, zones.toReversed(), first + more);
@@ -29,10 +29,10 @@ test("a scale-in first removes nodes from zones that left the spec, and then the
   expect(placesToRemove(spread, ["a", "b", "old"], 6)).toEqual([]);
 });
 
-test("an added zone takes nodes from the old zones until it has at most one node fewer than the largest zone", () => {
+test("an added zone takes nodes from the old zones until it has at most one node fewer than the largest zone", async () => {
   const counts = fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 3 });
   const addedNames = fc.uniqueArray(fc.constantFrom("a", "n", "z"), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(counts, addedNames, (sizes, added) => {
       const before = new Map(sizes.map((size, i) => [`m${i}`, size]));
       const [zones, total] = [[...before.keys(), ...added], totalOf(before)];

@@ -1,6 +1,6 @@
 /** fast-check generators of string and key commands. Each step pairs a command with the reply that `KeyModel` expects. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Decoded } from "../clients/reply-decoder.ts";
 import type { KeyModel } from "./key-model.ts";
 

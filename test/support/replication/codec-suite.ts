@@ -3,7 +3,7 @@
  * Truncated or random bytes must decode to a message or throw PeerProtocolError, and never throw another error.
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { ByteReader } from "../../../node/base/bytes/byte-reader.ts";
 import { ByteWriter } from "../../../node/base/bytes/byte-writer.ts";
@@ -69,15 +69,15 @@ export function describeCodec<T>(suite: CodecCase<T>): void {
       expect(encodeMessage(codec, golden.message).toString("hex")).toBe(hex);
       expect(normalize(decodeMessage(codec, Buffer.from(hex, "hex")))).toEqual(normalize(golden.message));
     });
-    it("random messages round-trip through the codec", () => {
-      fc.assert(
+    it("random messages round-trip through the codec", async () => {
+      await fc.assert(
         fc.property(arbitrary, (message) => {
           expect(normalize(decodeMessage(codec, encodeMessage(codec, message)))).toEqual(normalize(message));
         }),
       );
     });
-    it("a truncated message is refused, unless it is itself a valid message", () => {
-      fc.assert(
+    it("a truncated message is refused, unless it is itself a valid message", async () => {
+      await fc.assert(
         fc.property(arbitrary, fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }), (message, part) => {
           const whole = encodeMessage(codec, message);
           const cut = whole.subarray(0, Math.floor(whole.length * part));
@@ -86,8 +86,10 @@ export function describeCodec<T>(suite: CodecCase<T>): void {
         }),
       );
     });
-    it("decoding random bytes throws no error other than PeerProtocolError", () => {
-      fc.assert(fc.property(fc.uint8Array({ maxLength: 120 }), (bytes) => void tryDecode(codec, Buffer.from(bytes))));
+    it("decoding random bytes throws no error other than PeerProtocolError", async () => {
+      await fc.assert(
+        fc.property(fc.uint8Array({ maxLength: 120 }), (bytes) => void tryDecode(codec, Buffer.from(bytes))),
+      );
     });
   });
 }

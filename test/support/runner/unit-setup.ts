@@ -1,6 +1,6 @@
 /** Runs before each file of unit tests. It sets the defaults of fast-check, records the executed commands, and makes buffers quick to compare. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, inject } from "vitest";
 import { budget } from "../random-budget.ts";
 import { recordCommands } from "./executed-commands.ts";

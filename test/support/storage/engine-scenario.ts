@@ -4,7 +4,7 @@
  * After a crash, the transactions after the applied index are run again, as in a real recovery.
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect } from "vitest";
 import { nextTurn } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";

@@ -4,7 +4,7 @@
  * Callbacks that are passed to a call are not checked, because the callee decides their parameters, as `test.each` does.
  */
 
-import type { Node } from "typescript/unstable/ast";
+import type { Node } from "typescript/ast";
 import {
   isArrowFunction,
   isCallExpression,
@@ -15,27 +15,18 @@ import {
   isIdentifier,
   isMethodDeclaration,
   isMethodSignatureDeclaration,
-} from "typescript/unstable/ast/is";
-import { createVirtualFileSystem } from "typescript/unstable/fs";
-import { API } from "typescript/unstable/sync";
+} from "typescript/ast/is";
+import { API } from "typescript/sync";
 
 const MAX_PARAMETERS = 3;
-const CONFIG = "/tsconfig.json";
 
 /** Returns each long signature as `path:line name(parameters)`. @param texts the sources by path. */
 export function findLongSignatures(texts: ReadonlyMap<string, string>): string[] {
-  const files: Record<string, string> = {};
-  for (const [path, text] of texts) files[`/${path}`] = text;
-  const compilerOptions = { noResolve: true, noLib: true, types: [], noEmit: true, allowImportingTsExtensions: true };
-  files[CONFIG] = JSON.stringify({ compilerOptions, files: Object.keys(files) });
-  const api = new API({ cwd: "/", fs: createVirtualFileSystem(files) });
+  const api = new API({ cwd: "/" });
   try {
-    const program = api.updateSnapshot({ openProjects: [CONFIG] }).getProject(CONFIG)?.program;
-    if (program === undefined) throw new Error("TypeScript made no program of the sources");
     return [...texts].flatMap(([path, text]) => {
-      const file = program.getSourceFile(`/${path}`);
-      if (file === undefined) throw new Error(`TypeScript did not read ${path}`);
-      return findIn(file, text).map(
+      using parsed = api.createSourceFile(`/${path}`, text);
+      return findIn(parsed.sourceFile, text).map(
         ({ at, signature }) => `${path}:${text.slice(0, at).split("\n").length} ${signature}`,
       );
     });

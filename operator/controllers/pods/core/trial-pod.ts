@@ -4,6 +4,7 @@
  */
 
 import type { V1PodSpec } from "@kubernetes/client-node";
+import { greater } from "../../../../node/base/extremes.ts";
 import { apiVersionOf, type KubeObject, type Wire } from "../../../kube/core/api-object.ts";
 import { nanosOf } from "../../../kube/core/quantity.ts";
 import { STATEFUL_SETS } from "../../../resources/kinds.ts";
@@ -96,7 +97,7 @@ function usageOf({ containers, initContainers = [], overhead }: PodSpec, resourc
     else phases.push(sidecars + amountOf(container));
   }
   const running = containers.reduce((total, container) => total + amountOf(container), sidecars);
-  const most = phases.reduce((max, amount) => (amount > max ? amount : max), running);
+  const most = phases.reduce(greater, running);
   // Kubernetes adds the pod's `spec.overhead` to a limit only if some container sets that limit.
   if (kind === "limits" && most === 0n) return 0n;
   return most + (nanosOf((overhead as Readonly<Record<string, string>> | undefined)?.[name] ?? "0") ?? 0n);

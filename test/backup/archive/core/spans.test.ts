@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { covers, intersect, type Spans, subtract, unite } from "../../../../backup/archive/core/spans.ts";
 
@@ -9,8 +9,8 @@ const anySpans = fc.array(fc.tuple(fc.nat(30), fc.nat(5)), { maxLength: 5 }).map
   ),
 );
 
-test("unite, subtract and intersect act as set operations on time spans, and return sorted, disjoint spans", () => {
-  fc.assert(
+test("unite, subtract and intersect act as set operations on time spans, and return sorted, disjoint spans", async () => {
+  await fc.assert(
     fc.property(anySpans, anySpans, (a, b) => {
       const results: Spans[] = [unite(a, b), subtract(a, b), intersect(a, b)];
       for (let ms = 0; ms < 40; ms++) {

@@ -1,6 +1,6 @@
 /** Tests the time series that the console records for its charts. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { HistoryBook, MAX_SAMPLES } from "../../../../console/server/core/history.ts";
 import { tableSpec } from "../../../support/managers/cluster-states.ts";
@@ -30,7 +30,7 @@ test("the chart history keeps only the newest MAX_SAMPLES samples", () => {
   expect([timesMs.length, timesMs.at(-1)]).toEqual([MAX_SAMPLES, 1800 * MAX_SAMPLES]);
 });
 
-test("the chart history has increasing times and series of equal length, however the clock jumps", () => {
+test("the chart history has increasing times and series of equal length, however the clock jumps", async () => {
   const property = fc.property(fc.array(fc.integer({ min: -20_000, max: 40_000 }), { maxLength: 40 }), (steps) => {
     const book = new HistoryBook();
     let nowMs = 1_000_000;
@@ -42,7 +42,7 @@ test("the chart history has increasing times and series of equal length, however
     expect(history.timesMs).toEqual([...new Set(history.timesMs)].sort((a, b) => a - b));
     for (const column of Object.values(history)) expect(column).toHaveLength(history.timesMs.length);
   });
-  fc.assert(property, { numRuns: budget(50) });
+  await fc.assert(property, { numRuns: budget(50) });
 });
 
 test("a node's chart shows the commands that it executes, and the cluster's chart counts a forwarded command once", () => {

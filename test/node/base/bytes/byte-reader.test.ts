@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { ByteReader } from "../../../../node/base/bytes/byte-reader.ts";
 import { ByteWriter } from "../../../../node/base/bytes/byte-writer.ts";
@@ -11,8 +11,8 @@ function readerOf(hex: string): ByteReader {
   return input;
 }
 
-it("ByteReader reads back each type that ByteWriter writes", () => {
-  fc.assert(
+it("ByteReader reads back each type that ByteWriter writes", async () => {
+  await fc.assert(
     fc.property(
       fc.nat({ max: Number.MAX_SAFE_INTEGER }),
       fc.nat(0xffffffff),

@@ -1,9 +1,9 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { readU32, readU64, writeU32, writeU64 } from "../../../../node/base/bytes/bytes.ts";
 
-test("the 32-bit and 64-bit readers and writers agree with Buffer's big-endian methods", () => {
-  fc.assert(
+test("the 32-bit and 64-bit readers and writers agree with Buffer's big-endian methods", async () => {
+  await fc.assert(
     fc.property(fc.maxSafeNat(), fc.nat(0xffffffff), (wide, narrow) => {
       const buf = Buffer.alloc(12);
       expect(writeU64(buf, 0, wide)).toBe(8);

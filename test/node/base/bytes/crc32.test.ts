@@ -1,13 +1,13 @@
 import { createHash } from "node:crypto";
 import { crc32 as zlibCrc32 } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { crc32, crc32InView, joinCrc32 } from "../../../../node/base/bytes/crc32.ts";
 import { FOLD_FROM_BYTES } from "../../../../node/base/bytes/crc32-fold.ts";
 
-test("crc32 matches zlib for any byte range, computed at once or in two parts", () => {
+test("crc32 matches zlib for any byte range, computed at once or in two parts", async () => {
   const bytes = fc.uint8Array({ maxLength: 1200 });
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, fc.nat(), fc.nat(), (data, a, b) => {
       const start = data.length === 0 ? 0 : a % data.length;
       const end = start + (b % (data.length - start + 1));
@@ -20,11 +20,11 @@ test("crc32 matches zlib for any byte range, computed at once or in two parts", 
   );
 });
 
-test("crc32 matches zlib for long ranges that end near word and block boundaries", () => {
+test("crc32 matches zlib for long ranges that end near word and block boundaries", async () => {
   const data = createHash("shake256", { outputLength: 300_000 }).digest();
   const nearBlockEnd = fc.tuple(fc.nat(7), fc.nat(40)).map(([blocks, bytes]) => 32_768 * blocks + 4800 + bytes - 20);
   const length = fc.oneof(nearBlockEnd, fc.integer({ min: FOLD_FROM_BYTES - 20, max: 290_000 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(1000), length, fc.nat(0xffffffff), (start, sizeBytes, seed) => {
       const part = data.subarray(start, start + sizeBytes);
       expect(crc32(data, start, start + sizeBytes, seed)).toBe(zlibCrc32(part, seed));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ByteReader } from "../../../../node/base/bytes/byte-reader.ts";
 import { ByteWriter } from "../../../../node/base/bytes/byte-writer.ts";
@@ -19,7 +19,7 @@ function toView(entry: Entry): Entry {
   return readEntry(new ByteReader(Error, out.written()));
 }
 
-test("a view has the same key, value and size as the entry that it was created from", () => {
+test("a view has the same key, value and size as the entry that it was created from", async () => {
   const property = fc.property(anyBytes, anyBytes, anyBytes, (prefix, key, value) => {
     const whole = { key: Buffer.concat([prefix, key]), value };
     for (const entry of [whole, toView(whole)].map((one) => withoutKeyPrefix(one, prefix.length))) {
@@ -28,5 +28,5 @@ test("a view has the same key, value and size as the entry that it was created f
       expect(sizeOfEntry(entry)).toBe(key.length + value.length);
     }
   });
-  fc.assert(property, { numRuns: budget(30) });
+  await fc.assert(property, { numRuns: budget(30) });
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { hash32 } from "../../../../node/base/bytes/hash.ts";
 
@@ -43,9 +43,9 @@ test("the test's reference implementation matches the published vectors of HalfS
   expect([0, 1, 2, 3].map((size) => referenceHash(key, input(size), { compress: 2, finish: 4 }))).toEqual(published);
 });
 
-test("hash32 computes HalfSipHash-1-3 of the given byte range", () => {
+test("hash32 computes HalfSipHash-1-3 of the given byte range", async () => {
   const bytes = fc.uint8Array({ maxLength: 70 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 8, maxLength: 8 }), bytes, bytes, bytes, (key, before, data, after) => {
       const view = new DataView(key.buffer, key.byteOffset);
       const hashKey = { k0: view.getInt32(0, true), k1: view.getInt32(4, true) };

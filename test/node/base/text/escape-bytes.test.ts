@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { escapeBytes } from "../../../../node/base/text/escape-bytes.ts";
 
@@ -20,13 +20,13 @@ test.each([
   expect(escapeBytes(Buffer.from(key))).toBe(shown);
 });
 
-test("escapeBytes is reversible for any bytes, and outputs no control characters", () => {
+test("escapeBytes is reversible for any bytes, and outputs no control characters", async () => {
   const piece = fc.oneof(
     fc.uint8Array({ maxLength: 6 }).map((bytes) => Buffer.from(bytes)),
     fc.oneof(fc.nat(0x3000), fc.nat(0x10ffff)).map((point) => Buffer.from(String.fromCodePoint(point))),
     fc.constantFrom("5c", "eda080", "e08080", "f4908080").map((hex) => Buffer.from(hex, "hex")),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece), (pieces) => {
       const bytes = Buffer.concat(pieces);
       expect(escapeBytes(bytes)).not.toMatch(/\p{C}/u);

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { formatSize, parseSize, suggestSize, toWholeSize } from "../../../../node/base/text/sizes.ts";
 import { nanosOf } from "../../../../operator/kube/core/quantity.ts";
@@ -6,9 +6,9 @@ import { nanosOf } from "../../../../operator/kube/core/quantity.ts";
 /** The pattern of the sizes that the CRDs of release 0.3.0 accept. */
 const RELEASED = /^\d{1,15}(k|M|G|T|P|Ki|Mi|Gi|Ti|Pi)?$/;
 
-test("a fractional size is parsed as in Kubernetes, and converts to an integer size that release 0.3.0 accepts", () => {
+test("a fractional size is parsed as in Kubernetes, and converts to an integer size that release 0.3.0 accepts", async () => {
   const units = fc.constantFrom("k", "M", "G", "Ki", "Mi", "Gi");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(99_999), fc.stringMatching(/^\d{1,9}$/), units, (whole, fraction, unit) => {
       const text = `${whole}.${fraction}${unit}`;
       const bytes = Number(((nanosOf(text) ?? 0n) + 999_999_999n) / 1_000_000_000n);

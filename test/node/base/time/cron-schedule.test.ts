@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseSchedule } from "../../../../node/base/time/cron-schedule.ts";
 import { budget } from "../../../support/random-budget.ts";
@@ -48,11 +48,11 @@ test.each([
   expect(() => parseSchedule(expression)).toThrow(cause);
 });
 
-test("a schedule with step values for hour, day and weekday runs next at the earliest matching time", () => {
+test("a schedule with step values for hour, day and weekday runs next at the earliest matching time", async () => {
   const stepped = (min: number, max: number) => fc.tuple(fc.integer({ min, max }), fc.integer({ min: 1, max: 40 }));
   const matches = (value: number, [first, step]: [number, number]) => value >= first && (value - first) % step === 0;
   const hours = fc.integer({ min: 0, max: 20_000 });
-  fc.assert(
+  await fc.assert(
     fc.property(stepped(0, 23), stepped(1, 31), stepped(0, 6), hours, (hour, day, weekday, offset) => {
       const fromMs = START_MS + offset * 3_600_000;
       const time = new Date(fromMs);

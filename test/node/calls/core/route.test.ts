@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { RouteTable } from "../../../../node/calls/core/route.ts";
 import type { TableId } from "../../../../node/meta/ids.ts";
@@ -18,8 +18,8 @@ function withRouting(topology: Topology, clientRouting: "Forward" | "Redirect"):
   return { ...topology, tables };
 }
 
-it("each slot is routed to its leader, by forwarding or redirecting as its table specifies", () => {
-  fc.assert(
+it("each slot is routed to its leader, by forwarding or redirecting as its table specifies", async () => {
+  await fc.assert(
     fc.property(topologyArbitrary(), fc.constantFrom("Forward" as const, "Redirect" as const), (any, clientRouting) => {
       const topology = withRouting(any, clientRouting);
       const routes = new RouteTable(topology, SELF);
@@ -38,8 +38,8 @@ it("each slot is routed to its leader, by forwarding or redirecting as its table
   );
 });
 
-it("the routes list each leader of a table once, and report whether any slot has no leader", () => {
-  fc.assert(
+it("the routes list each leader of a table once, and report whether any slot has no leader", async () => {
+  await fc.assert(
     fc.property(topologyArbitrary(), (topology) => {
       const routes = new RouteTable(topology, SELF);
       for (const [table, slots] of topology.assignments) {
@@ -54,9 +54,9 @@ it("the routes list each leader of a table once, and report whether any slot has
   );
 });
 
-it("routes that are updated from an earlier topology equal routes that are built from scratch", () => {
+it("routes that are updated from an earlier topology equal routes that are built from scratch", async () => {
   const changes = fc.record({ slots: fc.array(fc.nat(7)), isMoved: fc.boolean(), isRedirecting: fc.boolean() });
-  fc.assert(
+  await fc.assert(
     fc.property(topologyArbitrary(), changes, (any, { slots, isMoved, isRedirecting }) => {
       const before = withRouting(any, "Redirect");
       const change = (slot: SlotAssignment, index: number) =>

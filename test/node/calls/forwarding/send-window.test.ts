@@ -1,6 +1,6 @@
 /** Tests the limits on how many forwarded commands one connection can have in flight. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { SendWindow } from "../../../../node/calls/forwarding/send-window.ts";
 import type { SlotCall } from "../../../../node/calls/slot-call.ts";
@@ -36,8 +36,8 @@ it("the window starts at 16 commands, grows to 1,024 after 64 small replies, and
   expect(windowOf(window)).toBe(1);
 });
 
-it("the window admits only as many commands as fit in 4 MiB at the last reply's size, but at least one", () => {
-  fc.assert(
+it("the window admits only as many commands as fit in 4 MiB at the last reply's size, but at least one", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(4 * MIB)), fc.integer({ min: 1, max: 64 * MIB }), (before, sizeBytes) => {
       const window = new SendWindow();
       for (const size of before) window.noteReply(size);

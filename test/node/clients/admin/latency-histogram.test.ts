@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { LatencyHistogram } from "../../../../node/clients/admin/latency-histogram.ts";
 
@@ -19,8 +19,8 @@ test("the histogram returns cumulative counts in buckets that double in size, as
   ]);
 });
 
-test("a reported percentile is never below the exact value, and at most about 25% above it", () => {
-  fc.assert(
+test("a reported percentile is never below the exact value, and at most about 25% above it", async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.integer({ min: 2, max: 100_000_000 }), { minLength: 1 }),
       fc.integer({ min: 1, max: 100 }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { command } from "../../../support/clients/resp-client.ts";
 import { openHarness } from "../../../support/nodes/open-nodes.ts";
@@ -24,7 +24,7 @@ describe("order of replies", () => {
     }));
     const client = await raw();
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(step, { minLength: 1, maxLength: 30 }),
         fc.array(fc.nat(), { maxLength: 5 }),
         fc.nat(5),

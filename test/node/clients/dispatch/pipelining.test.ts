@@ -1,6 +1,6 @@
 /** Tests pipelines through a node that forwards: their round trips, their order, and the limits on their calls in flight. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { nextTurn } from "../../../../node/base/clock.ts";
@@ -188,7 +188,7 @@ describe("pipelines get the replies of sequential execution under leader changes
         expect((await Promise.all(replies)).flat()).toEqual(await (models[who] as RespClient).pipeline(...commands));
       }
     };
-    await fc.assert(fc.asyncProperty(steps, run), { numRuns: budget(15), endOnFailure: true });
+    await fc.assert(fc.property(steps, run), { numRuns: budget(15), endOnFailure: true });
   });
 });
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { Bell } from "../../../../node/clients/io/bell.ts";
 import { Channel, createChannelEnds } from "../../../../node/clients/io/channel.ts";
@@ -9,7 +9,7 @@ const item = fc.oneof(fc.string({ maxLength: 100, size: "max" }), fc.nat());
 test("a channel between threads keeps its items in order in both directions, even with a tiny ring buffer", async () => {
   const items = fc.array(item, { minLength: 1, maxLength: 60, size: "max" });
   await fc.assert(
-    fc.asyncProperty(items, async (sent) => {
+    fc.property(items, async (sent) => {
       const ends = createChannelEnds(256, new Bell()).map((end) => {
         const got: (string | number)[] = [];
         const [all, room] = [Promise.withResolvers<unknown>(), Promise.withResolvers<void>()];

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { createRingMemory, NO_ROOM, RingReader, RingWriter } from "../../../../node/clients/io/ring.ts";
 
@@ -19,8 +19,8 @@ const step = fc.oneof(
 /** The ring starts at 0, shortly before a 32-bit position becomes negative, or shortly before it wraps around to 0. */
 const startPosition = fc.constantFrom(0, 2 ** 31 - 512, -512);
 
-test("a ring buffer delivers exactly the published records, in order, and wakes a writer that found it full", () => {
-  fc.assert(
+test("a ring buffer delivers exactly the published records, in order, and wakes a writer that found it full", async () => {
+  await fc.assert(
     fc.property(startPosition, fc.array(step, { maxLength: 200, size: "max" }), (position, steps) => {
       const memory = createRingMemory(CAPACITY_BYTES);
       // The words 0 and 16 of the ring's memory hold its write position and its read position.

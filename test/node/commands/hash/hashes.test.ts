@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { hashCommands } from "../../../../node/commands/hash/hashes.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
@@ -190,13 +190,13 @@ describe("compared with a reference model", () => {
     return names;
   }
 
-  it("random hash commands give the same results, with and without cache misses", () => {
+  it("random hash commands give the same results, with and without cache misses", async () => {
     const run = (sequence: readonly Step[]): void => {
       const runner = new CommandRunner(hashCommands, { check: checkCollections });
       const model = new Map<string, string>();
       for (const step of sequence) step(runner, model);
     };
-    fc.assert(fc.property(fc.array(fc.oneof(...steps), { minLength: 1, maxLength: 40, size: "max" }), run), {
+    await fc.assert(fc.property(fc.array(fc.oneof(...steps), { minLength: 1, maxLength: 40, size: "max" }), run), {
       numRuns: budget(100),
     });
   });

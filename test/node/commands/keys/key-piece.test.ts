@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { finishSteps } from "../../../../node/base/steps.ts";
@@ -40,7 +40,7 @@ function filled(...lines: string[]): MapTransaction {
   return tx;
 }
 
-test("an ordered scan's request and response survive encoding and decoding", () => {
+test("an ordered scan's request and response survive encoding and decoding", async () => {
   const search = fc.record({
     low: fc.oneof(fc.constant(""), name),
     high: fc.oneof(fc.constant(END), name),
@@ -52,7 +52,7 @@ test("an ordered scan's request and response survive encoding and decoding", () 
   const question = fc.record({ search, count, maxSkipped: count, slots: fc.array(fc.nat(16_383)) });
   const keys = fc.array(fc.oneof(name, fc.constantFrom("", "\n".repeat(9000))));
   const piece = fc.record({ keys, next: fc.option(name, { nil: undefined }), skippedCount: fc.nat() });
-  fc.assert(
+  await fc.assert(
     fc.property(question, piece, (asked, answered) => {
       expect(readPieceQuestion(pieceQuestion(new Argv(), asked, asked.slots))).toEqual(asked);
       const list = new KeyList(testMemory);
@@ -64,10 +64,10 @@ test("an ordered scan's request and response survive encoding and decoding", () 
   );
 });
 
-test("the internal command KEYPIECE answers arbitrary arguments with a batch of keys or a syntax error", () => {
+test("the internal command KEYPIECE answers arbitrary arguments with a batch of keys or a syntax error", async () => {
   const tx = filled("set a 1", "set b 2");
   const word = fc.oneof(name, fc.constantFrom("", "1", "1", "2", "-1", "0", "9".repeat(18), "REVERSE"));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(word, { minLength: 7, maxLength: 9 }), (words) => {
       assert.match(run(tx, keyPieceCommand, Argv.join(["keypiece", ...words].map(bytesOf))), /^(\*3\r\n|-ERR syntax)/);
     }),

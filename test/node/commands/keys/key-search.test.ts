@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import {
@@ -55,8 +55,8 @@ const keysNear = (texts: readonly string[], ends: readonly string[]) =>
     .flatMap((text) => [text, text.replace(/[*?\\]/g, ""), text.replace(/\\(.)/gs, "$1"), text.slice(0, -1), ""])
     .flatMap((start) => ["", ...ends].map((end) => start + end));
 
-test("the index search for a KEYS pattern finds exactly the matching keys", () => {
-  fc.assert(
+test("the index search for a KEYS pattern finds exactly the matching keys", async () => {
+  await fc.assert(
     fc.property(patterns, fc.array(names, { minLength: 4, maxLength: 4 }), (pattern, ends) => {
       const search = searchOf("KEYS", pattern);
       for (const key of keysNear([pattern], ends)) check(search, key, matches(pattern, key));
@@ -65,8 +65,8 @@ test("the index search for a KEYS pattern finds exactly the matching keys", () =
   );
 });
 
-test("the index search for a range scan finds exactly the matching keys within its bounds", () => {
-  fc.assert(
+test("the index search for a range scan finds exactly the matching keys within its bounds", async () => {
+  await fc.assert(
     fc.property(
       fc.tuple(names, names, names),
       fc.oneof(patterns, fc.constant("*")),

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   hashCursorOf,
@@ -21,9 +21,9 @@ const at = (position: string): ScanStart => ({ position, restartCount: 0 });
 const LONG = `user:${"k".repeat(60_000)}`;
 const LONG_PLACES = Math.floor(ROOM_BYTES.open / (PLACE_BYTES + LONG.length));
 
-test("an ordered SCAN's cursor has 14 digits, and identifies its node, its saved position and its restart count", () => {
+test("an ordered SCAN's cursor has 14 digits, and identifies its node, its saved position and its restart count", async () => {
   const node = fc.stringMatching(/^[0-9a-f]{32}$/) as fc.Arbitrary<NodeId>;
-  fc.assert(
+  await fc.assert(
     fc.property(node, fc.maxSafeNat(), fc.nat(MAX_RESTARTS), (self, random, restartCount) => {
       const cursors = new ScanCursors(self, random);
       const start = { position: "user:\xff\0", restartCount };

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, expect, test } from "vitest";
 import { keyCommands } from "../../../../node/commands/keys/keys.ts";
 import { stringCommands } from "../../../../node/commands/string/strings.ts";
@@ -23,8 +23,8 @@ function scanAll(...options: (string | number)[]): string[] {
   return seen.toSorted();
 }
 
-test("SCAN returns each live key exactly once, whatever its COUNT", () => {
-  fc.assert(
+test("SCAN returns each live key exactly once, whatever its COUNT", async () => {
+  await fc.assert(
     fc.property(
       fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 60 }),
       fc.integer({ min: 1, max: 70 }),

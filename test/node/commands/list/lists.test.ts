@@ -1,6 +1,6 @@
 /** Compares random list commands with `ListModel`, with and without cache misses, and checks the stored form. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { keyCommands } from "../../../../node/commands/keys/keys.ts";
@@ -121,8 +121,8 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
   fc.tuple(key).map(([k]) => ({ call: ["LLEN", k], expected: (m: ListModel) => m.elements(k).length })),
 );
 
-test("random list commands agree with a reference model", () => {
-  fc.assert(
+test("random list commands agree with a reference model", async () => {
+  await fc.assert(
     fc.property(fc.array(anyStep, { minLength: 1, maxLength: 60 }), (steps) => {
       const runner = new CommandRunner(listCommands, { check: checkStored });
       const model = new ListModel();

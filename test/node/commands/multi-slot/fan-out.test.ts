@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { joinParts, splitCommand } from "../../../../node/commands/multi-slot/fan-out.ts";
@@ -36,8 +36,8 @@ describe("splitCommand", () => {
 });
 
 describe("joinParts", () => {
-  it("returns the values in the order of the requested keys, whatever their slots", () => {
-    fc.assert(
+  it("returns the values in the order of the requested keys, whatever their slots", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.string({ minLength: 1 }), { minLength: 1, maxLength: 20 }), (keys) => {
         const argv = Argv.of("MGET", ...keys);
         const parts = split(argv, 16);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { KeyList } from "../../../../node/commands/keys/key-list.ts";
 import type { KeyPiece } from "../../../../node/commands/keys/key-piece.ts";
@@ -82,7 +82,7 @@ function drive(merge: KeyMerge, answer: (questions: readonly PieceQuestion[]) =>
   return { ...step.value, keys: [...keys.batches()].flat() };
 }
 
-test("a paged merge over slots or leaders returns each matching key once, in order", () => {
+test("a paged merge over slots or leaders returns each matching key once, in order", async () => {
   const name = fc.string({ unit: fc.constantFrom("a", "b", "x", "\0", "\xff", "\n"), maxLength: 4 });
   const cases = fc.record({
     keys: fc.uniqueArray(name, { maxLength: 150, size: "max" }),
@@ -103,7 +103,7 @@ test("a paged merge over slots or leaders returns each matching key once, in ord
     mostSeen: fc.constantFrom(1, 3, ENDLESS),
     level: fc.constantFrom("overSlots" as const, "overLeaders" as const),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(cases, ({ keys, layout, search: bounds, limits, mostSeen, level }) => {
       const table = Object.assign(new Table(layout, keys), { mostSeen });
       const found: string[] = [];

@@ -1,5 +1,5 @@
 import assert from "node:assert";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { ROUND_RECORDS, ScanJoin } from "../../../../node/commands/multi-slot/scan-join.ts";
@@ -66,7 +66,7 @@ const size = fc.oneof({ weight: 8, arbitrary: fc.nat(6) }, { weight: 2, arbitrar
 const sizes = fc.array(size, { minLength: 1, maxLength: 100, size: "max" });
 const count = fc.constantFrom(3, 10, 100, 1000, 100_000);
 
-test("with right sizes and no filter, the pages and the records read are those of asking one slot at a time", () => {
+test("with right sizes and no filter, the pages and the records read are those of asking one slot at a time", async () => {
   const property = fc.property(sizes, count, (all, wanted) => {
     const table = { sizes: all, matchEvery: 1 };
     const [planned, plain] = [scanAll(table, wanted, all), scanAll(table, wanted)];
@@ -74,10 +74,10 @@ test("with right sizes and no filter, the pages and the records read are those o
     assert.strictEqual(planned.readCount, plain.readCount);
     assert.ok(planned.largestRound <= ROUND_RECORDS);
   });
-  fc.assert(property, { numRuns: budget(20) });
+  await fc.assert(property, { numRuns: budget(20) });
 });
 
-test("with a filter, a scan returns each key once and reads at most twice the table", () => {
+test("with a filter, a scan returns each key once and reads at most twice the table", async () => {
   const property = fc.property(sizes, count, fc.constantFrom(2, 10, 10_000), (all, wanted, matchEvery) => {
     const table = { sizes: all, matchEvery };
     const [planned, plain] = [scanAll(table, wanted, all), scanAll(table, wanted)];
@@ -85,10 +85,10 @@ test("with a filter, a scan returns each key once and reads at most twice the ta
     assert.ok(planned.readCount <= 2 * plain.readCount, `${planned.readCount} of ${plain.readCount} records`);
     assert.ok(planned.largestRound <= ROUND_RECORDS);
   });
-  fc.assert(property, { numRuns: budget(20) });
+  await fc.assert(property, { numRuns: budget(20) });
 });
 
-test("with wrong or unknown sizes, a scan returns each key once, in pages of at most COUNT keys", () => {
+test("with wrong or unknown sizes, a scan returns each key once, in pages of at most COUNT keys", async () => {
   const hints = fc.array(fc.oneof(size, fc.constant(Number.POSITIVE_INFINITY)), { minLength: 100, maxLength: 100 });
   const property = fc.property(sizes, hints, count, fc.constantFrom(1, 3), (all, wrong, wanted, matchEvery) => {
     const table = { sizes: all, matchEvery };
@@ -96,5 +96,5 @@ test("with wrong or unknown sizes, a scan returns each key once, in pages of at 
     assert.deepStrictEqual(planned.keys, scanAll(table, wanted).keys);
     assert.ok(planned.pages.every(([, keys]) => keys.length <= wanted));
   });
-  fc.assert(property, { numRuns: budget(20) });
+  await fc.assert(property, { numRuns: budget(20) });
 });

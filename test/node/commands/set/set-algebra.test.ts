@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { setAlgebraCommands } from "../../../../node/commands/set/set-algebra.ts";
@@ -9,8 +9,8 @@ import { budget } from "../../../support/random-budget.ts";
 const member = fc.integer({ min: 0, max: 150 }).map((n) => `member:${n}`.padEnd(200, "#"));
 const sets = fc.array(fc.array(member, { maxLength: 200, size: "max" }), { minLength: 1, maxLength: 12, size: "max" });
 
-it("SUNION, SINTER and SDIFF of small and large sets return the right members, in the order of a stored set", () => {
-  fc.assert(
+it("SUNION, SINTER and SDIFF of small and large sets return the right members, in the order of a stored set", async () => {
+  await fc.assert(
     fc.property(sets, (all) => {
       const runner = new CommandRunner(setCommands, { compareMisses: false });
       const names = all.map((members, i) => {

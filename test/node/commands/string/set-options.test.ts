@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { readExpireAt, SetOptions } from "../../../../node/commands/string/set-options.ts";
@@ -33,9 +33,9 @@ test("SET and GETEX refuse conflicting options, and options that only the other 
   }
 });
 
-test("SET never accepts NX with XX, or an expiry with KEEPTTL", () => {
+test("SET never accepts NX with XX, or an expiry with KEEPTTL", async () => {
   const words = fc.array(fc.constantFrom("NX", "XX", "GET", "KEEPTTL", "EX", "PX", "EXAT", "PXAT", "1", "x"));
-  fc.assert(
+  await fc.assert(
     fc.property(words, (chosen) => {
       const options = readSet(...chosen);
       return options === undefined || !((options.nx && options.xx) || (options.keepTtl && options.unit !== undefined));

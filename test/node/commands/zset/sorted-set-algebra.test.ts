@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { setCommands } from "../../../../node/commands/set/sets.ts";
@@ -13,7 +13,7 @@ const AGGREGATES: Readonly<Record<string, (a: number, b: number) => number>> = {
   MAX: (a, b) => Math.max(a, b),
 };
 
-it("unions and intersections with WEIGHTS and AGGREGATE agree with a reference model, for sorted sets and sets", () => {
+it("unions and intersections with WEIGHTS and AGGREGATE agree with a reference model, for sorted sets and sets", async () => {
   const member = fc.integer({ min: 0, max: 80 }).map((n) => `member:${n}:${"#".repeat(12 * n)}`);
   const score = fc.integer({ min: -100, max: 100 });
   const source = fc.record({
@@ -22,7 +22,7 @@ it("unions and intersections with WEIGHTS and AGGREGATE agree with a reference m
     weight: fc.integer({ min: -3, max: 3 }),
   });
   const sources = fc.array(source, { minLength: 1, maxLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(sources, fc.constantFrom("SUM", "MIN", "MAX"), fc.boolean(), (all, aggregate, isUnion) => {
       const runner = new CommandRunner([...sortedSetCommands, ...setCommands]);
       const weighted = all.map(({ entries, isPlainSet, weight }, i) => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { sortedSetCommands } from "../../../../node/commands/zset/sorted-sets.ts";
 import type { Decoded } from "../../../support/clients/reply-decoder.ts";
@@ -192,17 +192,17 @@ function asShortest(text: string | null): string | null {
   return text === null || text.endsWith("inf") ? text : String(Number(text));
 }
 
-it("random sorted set commands agree with a reference model, with and without cache misses", () => {
+it("random sorted set commands agree with a reference model, with and without cache misses", async () => {
   const run = (sequence: readonly Step[]): void => {
     const runner = new CommandRunner(sortedSetCommands, { check: checkCollections });
     const model: Model = new Map();
     for (const step of sequence) step(runner, model);
   };
   const steps = fc.array(fc.oneof(...writes, ...reads), { minLength: 1, maxLength: 40, size: "max" });
-  fc.assert(fc.property(steps, run), { numRuns: budget(100) });
+  await fc.assert(fc.property(steps, run), { numRuns: budget(100) });
 });
 
-it("lexicographic ranges agree with a reference model", () => {
+it("lexicographic ranges agree with a reference model", async () => {
   const bound = fc.oneof(
     fc.constantFrom("-", "+"),
     fc
@@ -231,5 +231,5 @@ it("lexicographic ranges agree with a reference model", () => {
     expect(runner.call("ZREMRANGEBYLEX", "z", low, high)).toBe(expected.length);
     expect(runner.call("ZCARD", "z")).toBe(new Set(all).size - expected.length);
   };
-  fc.assert(fc.property(names, bound, bound, run), { numRuns: budget(100) });
+  await fc.assert(fc.property(names, bound, bound, run), { numRuns: budget(100) });
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { dataCommands } from "../../../../node/commands/registry.ts";
@@ -55,5 +55,5 @@ it("collection commands give the same replies one by one with a tiny cache as th
     }
     await Promise.all([single.close(), joined.close()]);
   };
-  await fc.assert(fc.asyncProperty(sequences, run), { numRuns: budget(40) });
+  await fc.assert(fc.property(sequences, run), { numRuns: budget(40) });
 });

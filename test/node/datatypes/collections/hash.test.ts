@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { Hash } from "../../../../node/datatypes/collections/hash.ts";
@@ -41,7 +41,7 @@ const step = fc.oneof(
   fc.record({ kind: fc.constant("remove" as const), field }),
 );
 
-it("a hash behaves like a Map and keeps a valid stored format, both inline and as a tree", () => {
+it("a hash behaves like a Map and keeps a valid stored format, both inline and as a tree", async () => {
   const run = (
     steps: readonly ({ kind: "put"; field: string; value: string } | { kind: "remove"; field: string })[],
   ) => {
@@ -69,7 +69,9 @@ it("a hash behaves like a Map and keeps a valid stored format, both inline and a
     }
     expect(tx.records.size).toBe(model.size > 0 ? 1 : 0);
   };
-  fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), run), { numRuns: budget(40) });
+  await fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), run), {
+    numRuns: budget(40),
+  });
 });
 
 it("looking up a hash field or removing a missing field writes nothing", () => {

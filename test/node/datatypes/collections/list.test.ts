@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { finishSteps } from "../../../../node/base/steps.ts";
@@ -73,7 +73,7 @@ function apply(list: List, model: string[], [kind, at, text]: readonly [string, 
   }
 }
 
-it("a list behaves like an array, both inline and as a tree", () => {
+it("a list behaves like an array, both inline and as a tree", async () => {
   const run = (steps: readonly (readonly [string, number, string])[]) => {
     const tx = new MapTransaction();
     const model: string[] = [];
@@ -92,7 +92,9 @@ it("a list behaves like an array, both inline and as a tree", () => {
       expect(tx.records.size).toBe(model.length > 0 ? 1 : 0);
     }
   };
-  fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), run), { numRuns: budget(60) });
+  await fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), run), {
+    numRuns: budget(60),
+  });
 });
 
 it("removing a list's last element frees all its pages", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { hash32 } from "../../../../node/base/bytes/hash.ts";
@@ -35,7 +35,7 @@ function inOrder(tx: MapTransaction, members: Iterable<string>): string[] {
 const member = fc.integer({ min: 0, max: 40 }).map((n) => `m${n}${"-".repeat(4 * n)}`);
 const step = fc.tuple(fc.constantFrom("add", "add", "remove", "removeAt"), member);
 
-it("a set behaves like a JavaScript Set in hash order, both inline and as a tree", () => {
+it("a set behaves like a JavaScript Set in hash order, both inline and as a tree", async () => {
   const run = (steps: readonly (readonly [string, string])[]) => {
     const tx = new MapTransaction();
     const model = new Set<string>();
@@ -61,7 +61,9 @@ it("a set behaves like a JavaScript Set in hash order, both inline and as a tree
       });
     }
   };
-  fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), run), { numRuns: budget(40) });
+  await fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: "max" }), run), {
+    numRuns: budget(40),
+  });
 });
 
 it("adding an existing member to a set writes nothing", () => {

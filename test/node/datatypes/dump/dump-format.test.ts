@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { ByteWriter } from "../../../../node/base/bytes/byte-writer.ts";
@@ -18,8 +18,8 @@ test("the example of the format documentation is the string `hi`", () => {
   expect([reader.type, dump.toString("latin1", reader.start, reader.end)]).toEqual([1, "hi"]);
 });
 
-test("a payload is read back unchanged from the middle of a larger buffer", () => {
-  fc.assert(
+test("a payload is read back unchanged from the middle of a larger buffer", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 300 })), (parts) => {
       const within = Buffer.concat([Buffer.from("##"), pack(3, ...parts), Buffer.from("#")]);
       const reader = DumpReader.open(within, 2, within.length - 1);

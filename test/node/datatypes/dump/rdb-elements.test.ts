@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { finishSteps } from "../../../../node/base/steps.ts";
 import { COLLECTION_ENCODINGS, RdbElement } from "../../../../node/datatypes/dump/rdb-elements.ts";
@@ -30,10 +30,10 @@ function walkWithin(body: Buffer, version: number, filler: number): string[] {
   }
 }
 
-test("reading a corrupt RDB value always terminates, and never reads outside the value's bytes", () => {
+test("reading a corrupt RDB value always terminates, and never reads outside the value's bytes", async () => {
   const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 });
   const cut = fc.oneof(fc.constant(0), fc.nat(12));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(...EXAMPLES), changes, cut, ([, version, hex], edits, cutBytes) => {
       const whole = Buffer.from(hex.replaceAll(" ", ""), "hex");
       for (const [at, byte] of edits) whole[at % whole.length] = byte;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { placeElement } from "../../../../node/datatypes/hyperloglog/element-hash.ts";
 import { HyperLogLog } from "../../../../node/datatypes/hyperloglog/hyperloglog.ts";
@@ -31,8 +31,8 @@ function elementWith(hash: bigint): Buffer {
   return element;
 }
 
-test("the HyperLogLog hash on 32-bit halves agrees with 64-bit BigInt arithmetic", () => {
-  fc.assert(
+test("the HyperLogLog hash on 32-bit halves agrees with 64-bit BigInt arithmetic", async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40, size: "max" }), (bytes) => {
       const hash = hashOf(Buffer.from(bytes));
       const rank = 1 + ((hash >> 14n) | (1n << 50n)).toString(2).replace(/.*1/, "").length;

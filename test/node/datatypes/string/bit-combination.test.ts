@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { finishSteps } from "../../../../node/base/steps.ts";
 import { LiveRecord } from "../../../../node/datatypes/record.ts";
@@ -27,10 +27,10 @@ function read(tx: MapTransaction, key: number, sizeBytes: number): Buffer {
   return bytes;
 }
 
-test("BITOP on sparse strings with unaligned chunks gives the bytewise result, in a valid tree", () => {
+test("BITOP on sparse strings with unaligned chunks gives the bytewise result, in a valid tree", async () => {
   const patch = fc.tuple(fc.nat(60_000), fc.integer({ min: 1, max: 9000 }), fc.nat(255));
   const strings = fc.array(fc.array(patch, { minLength: 1, maxLength: 4 }), { minLength: 1, maxLength: 3 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom("and", "or", "xor", "not"), strings, (operator, drawn) => {
       const tx = new MapTransaction({ missEverything: true });
       const sources = operator === "not" ? drawn.slice(0, 1) : drawn;

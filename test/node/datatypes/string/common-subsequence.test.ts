@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { commonLength, findMatches } from "../../../../node/datatypes/string/common-subsequence.ts";
 
@@ -14,9 +14,9 @@ function lengthByTable(first: Buffer, second: Buffer): number {
   return row.at(-1) as number;
 }
 
-test("the LCS matches form a common subsequence of the same length as the textbook algorithm finds", () => {
+test("the LCS matches form a common subsequence of the same length as the textbook algorithm finds", async () => {
   const text = fc.uint8Array({ max: 3, maxLength: 130, size: "max" }).map((bytes) => Buffer.from(bytes));
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, (first, second) => {
       let [firstEnd, secondEnd, total] = [first.length, second.length, 0];
       for (const { firstStart, secondStart, length } of findMatches(first, second)) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   createLongString,
@@ -19,9 +19,9 @@ function read(tx: MapTransaction, descriptor: Buffer, from: number, to: number):
   });
 }
 
-test("random overwrites of a long string give the same bytes as in a plain buffer", () => {
+test("random overwrites of a long string give the same bytes as in a plain buffer", async () => {
   const patch = fc.record({ offset: fc.nat(120_000), size: fc.nat(20_000), fill: fc.integer({ min: 1, max: 255 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(60_000), fc.array(patch, { maxLength: 6 }), fc.boolean(), (size, patches, missEverything) => {
       const tx = new MapTransaction({ missEverything });
       let model = Buffer.alloc(size, "s");

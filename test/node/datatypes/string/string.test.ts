@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { finishSteps } from "../../../../node/base/steps.ts";
@@ -50,13 +50,13 @@ test("a string is stored inline up to the size limit, and as a tree above it", (
   expect([tx.pages.size, read(tx)?.toString()]).toEqual([0, "short"]);
 });
 
-test("overwrites at any offset and of any size give the same bytes as in a plain buffer", () => {
+test("overwrites at any offset and of any size give the same bytes as in a plain buffer", async () => {
   const patch = fc.record({
     offset: fc.nat(40_000),
     size: fc.integer({ min: 1, max: 20_000 }),
     fill: fc.integer({ min: 1, max: 255 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.option(fc.nat(20_000)),
       fc.array(patch, { maxLength: 5 }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { hash32 } from "../../../../node/base/bytes/hash.ts";
@@ -72,8 +72,8 @@ const scoresOf = (all: readonly Source[], member: string) =>
   all.flatMap(({ members }, i) => (members.has(member) ? [(i + 1) * (members.get(member) as number)] : []));
 const sumOf = (scores: readonly number[]) => scores.reduce((sum, score) => sum + score, 0);
 
-it("a union returns each member once, in hash order, with the sum of its scores", () => {
-  fc.assert(
+it("a union returns each member once, in hash order, with the sum of its scores", async () => {
+  await fc.assert(
     fc.property(sources, (all) => {
       const names = new Set(all.flatMap(({ members }) => [...members.keys()]));
       const expected = new Map([...names].map((member) => [member, sumOf(scoresOf(all, member))]));
@@ -85,8 +85,8 @@ it("a union returns each member once, in hash order, with the sum of its scores"
   );
 });
 
-it("an intersection returns the members that all inputs share, with their aggregated scores", () => {
-  fc.assert(
+it("an intersection returns the members that all inputs share, with their aggregated scores", async () => {
+  await fc.assert(
     fc.property(sources, fc.constantFrom("min" as const, "max" as const), (all, aggregate) => {
       const names = [...(all[0] as Source).members.keys()].filter((member) =>
         all.every(({ members }) => members.has(member)),
@@ -100,8 +100,8 @@ it("an intersection returns the members that all inputs share, with their aggreg
   );
 });
 
-it("a difference returns the members that only the first input has, with their scores", () => {
-  fc.assert(
+it("a difference returns the members that only the first input has, with their scores", async () => {
+  await fc.assert(
     fc.property(sources, ([first, ...others]) => {
       const own = [...(first as Source).members].filter(([member]) =>
         others.every(({ members }) => !members.has(member)),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { readScore, SCORE_BYTES, writeScore } from "../../../../node/datatypes/zset/score.ts";
 
@@ -21,13 +21,13 @@ it.each([
 
 const anyScore = fc.double({ noNaN: true });
 
-it("a stored score is read back unchanged, except that -0 becomes 0", () => {
-  fc.assert(fc.property(anyScore, (score) => readScore(stored(score), 0) === score));
+it("a stored score is read back unchanged, except that -0 becomes 0", async () => {
+  await fc.assert(fc.property(anyScore, (score) => readScore(stored(score), 0) === score));
   expect(Object.is(readScore(stored(-0), 0), 0)).toBe(true);
 });
 
-it("the bytes of stored scores sort in numeric order", () => {
-  fc.assert(
+it("the bytes of stored scores sort in numeric order", async () => {
+  await fc.assert(
     fc.property(
       anyScore,
       anyScore,

@@ -1,13 +1,13 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { finishSteps } from "../../../../node/base/steps.ts";
 import { ScoredMembers } from "../../../../node/datatypes/zset/scored-members.ts";
 import { budget } from "../../../support/random-budget.ts";
 
-it("ScoredMembers sorts by score, then by member", () => {
+it("ScoredMembers sorts by score, then by member", async () => {
   const entry = fc.tuple(fc.string({ maxLength: 40 }), fc.constantFrom(0, -0, 1, -1, Number.POSITIVE_INFINITY, 2.5));
   const entries = fc.uniqueArray(entry, { selector: ([name]) => name, maxLength: 200, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(entries, (all) => {
       const members = new ScoredMembers(() => {});
       for (const [name, score] of all) {

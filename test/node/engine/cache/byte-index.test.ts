@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
 import { ByteIndex } from "../../../../node/engine/cache/byte-index.ts";
@@ -100,14 +100,14 @@ test("the hashes of 10,000 page keys rarely collide", () => {
   expect(hashes.size).toBeGreaterThan(9_990);
 });
 
-test("a look-up by page number stays correct through random inserts, moves and removals", () => {
+test("a look-up by page number stays correct through random inserts, moves and removals", async () => {
   const page = fc.record({ generation: fc.integer({ min: 1, max: 2 }), tree: fc.nat(3), number: fc.nat(700) });
   const step = fc.record({
     page,
     what: fc.constantFrom("find", "put", "put", "move", "remove" as const),
     accessBeforeEnd: fc.nat(5000),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 1500, size: "max" }), (steps) => {
       const slab = new Slab(4096);
       const index = new ByteIndex(slab);

@@ -3,7 +3,7 @@
  */
 
 import { createHash } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { OperatingError } from "../../../../node/base/errors.ts";
@@ -123,7 +123,7 @@ test.each([
       ),
       { maxLength: 60, size: "max" },
     );
-    const property = fc.asyncProperty(events, async (drawn) => {
+    const property = fc.property(events, async (drawn) => {
       const options = { engine: { cacheBytes } };
       const first = await EngineHarness.open(options);
       first.slowReads(readUs);

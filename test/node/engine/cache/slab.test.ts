@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { DirtyTracker } from "../../../../node/engine/cache/dirty-tracker.ts";
 import { RecordCache } from "../../../../node/engine/cache/record-cache.ts";
@@ -26,7 +26,7 @@ function isFilled(slab: Slab, { ref, sizeBytes, byte }: Item): boolean {
     .every((each) => each === byte);
 }
 
-test("items never overlap, whatever is allocated, freed and compacted", () => {
+test("items never overlap, whatever is allocated, freed and compacted", async () => {
   const sizes = fc.oneof(fc.integer({ min: 4, max: 300 }), fc.integer({ min: 4, max: 40_000 }));
   const step = fc.oneof(
     {
@@ -36,7 +36,7 @@ test("items never overlap, whatever is allocated, freed and compacted", () => {
     { weight: 4, arbitrary: fc.record({ kind: fc.constant("free" as const), pick: fc.nat() }) },
     { weight: 1, arbitrary: fc.record({ kind: fc.constant("compact" as const) }) },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 400, size: "max" }), (steps) => {
       const slab = new Slab(CHUNK_BYTES);
       let live: { ref: Ref; sizeBytes: number; byte: number }[] = [];

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test, vi } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import { DAMAGE_PAUSE_MS } from "../../../../node/engine/background-rounds.ts";
@@ -80,7 +80,7 @@ test("the expiry index has one entry per expiring key, however often the key's T
     after: fc.constantFrom("go on", "go on", "flush", "freeze", "crash"),
   });
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 30 }), async (steps) => {
       let ceiling = Number.POSITIVE_INFINITY;
       const options = { deps: { ceilingOf: () => ceiling } };
       let harness = await EngineHarness.open(options);
@@ -326,7 +326,7 @@ test("each expired key is reported exactly once, even with writes and flushes du
     isFlushed: fc.boolean(),
   });
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 12 }), async (drawn) => {
+    fc.property(fc.array(step, { maxLength: 12 }), async (drawn) => {
       const harness = await (await openWithKeys(80)).restartOnRemoteDisk();
       const { engine, space, store } = harness;
       const model = new Map(Array.from({ length: 80 }, (_, i) => [`0 k${i}`, 1000 + i]));

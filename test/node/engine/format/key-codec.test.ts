@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import * as codec from "../../../../node/engine/format/key-codec.ts";
 import { keyspaceOf, saltOf } from "../../../../node/engine/format/keyspace-salt.ts";
@@ -29,9 +29,9 @@ test("each kind of database key parses back to its fields", () => {
 const isWithin = (key: Buffer, range: { gte: Buffer; lt: Buffer }) =>
   Buffer.compare(key, range.gte) >= 0 && Buffer.compare(key, range.lt) < 0;
 
-test("the range of a generation, a tree or a slot's records contains only its own keys", () => {
+test("the range of a generation, a tree or a slot's records contains only its own keys", async () => {
   const hash = fc.nat(0xffffffff);
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 2 ** 50 }),
       hash,
@@ -62,9 +62,9 @@ test("a record key and its salted hash in key space 1 match the documented examp
   expect((0x9d3c01f2 ^ saltOf(1)) >>> 0).toBe(0x030b7843);
 });
 
-test("a record key lies only in the range of its own key space", () => {
+test("a record key lies only in the range of its own key space", async () => {
   const u32 = fc.oneof(fc.constantFrom(0, 1, 2, 0xffffffff), fc.nat(0xffffffff));
-  fc.assert(
+  await fc.assert(
     fc.property(u32, u32, u32, (keyspace, other, hash) => {
       const key = codec.recordKey({ generation: 3, keyspace }, hash, whole("k"));
       expect([codec.recordKeyspace(key), codec.recordKeyHash(key)]).toEqual([keyspace, hash]);

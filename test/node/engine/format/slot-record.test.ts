@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { approximationOfCopy, EMPTY_APPROXIMATION } from "../../../../node/engine/counts/approximation.ts";
 import { DatabaseMap } from "../../../../node/engine/format/database-map.ts";
@@ -60,8 +60,8 @@ test("the record of an approximate slot is encoded as version 4, and round-trips
   }
 });
 
-test("decoding a damaged version 3 slot record throws no error other than StoreCorrupt", () => {
-  fc.assert(
+test("decoding a damaged version 3 slot record throws no error other than StoreCorrupt", async () => {
+  await fc.assert(
     fc.property(fc.nat(440), fc.nat(255), fc.nat(460), (at, byte, length) => {
       const bytes = Buffer.concat([encodeSlotRecord({ ...record, databases })], length < 230 ? 424 : length);
       bytes[at] = byte;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { BodyMap } from "../../../../node/engine/long-records/body-map.ts";
 import { encodeHead, joinRecord, wholeRecordBytes } from "../../../../node/engine/long-records/head.ts";
@@ -27,7 +27,7 @@ test("the head of an edited long record is encoded as documented", () => {
   expect(head.toString("hex", 9)).toBe("00001f421f4101000300031f3e01787879");
 });
 
-test("joining the head with the original body rebuilds a long record after any sequence of edits", () => {
+test("joining the head with the original body rebuilds a long record after any sequence of edits", async () => {
   const splice = fc.tuple(fc.nat(6000), fc.nat(200), fc.uint8Array({ maxLength: 200, size: "max", max: 3 }));
   const pattern = fc.uint8Array({ minLength: 1, maxLength: 900, size: "max", max: 3 });
   const writes = fc.array(fc.array(splice, { maxLength: 4 }), { maxLength: 6 });
@@ -42,10 +42,10 @@ test("joining the head with the original body rebuilds a long record after any s
     });
     assert.deepEqual(joinRecord(headAfter(body, ...versions), body), record);
   });
-  fc.assert(property, { numRuns: budget(500) });
+  await fc.assert(property, { numRuns: budget(500) });
 });
 
-test("joinRecord with a corrupt head returns either undefined or a record of the length that the head states", () => {
+test("joinRecord with a corrupt head returns either undefined or a record of the length that the head states", async () => {
   const whole = headAfter(BODY, Buffer.from(BODY).fill("y", 4000, 4010));
   const property = fc.property(fc.nat(whole.length - 1), fc.nat(255), fc.nat(2 * whole.length), (at, byte, end) => {
     const head = Buffer.from(whole)
@@ -54,6 +54,6 @@ test("joinRecord with a corrupt head returns either undefined or a record of the
     const record = joinRecord(head, BODY);
     assert.ok(record === undefined || record.length === wholeRecordBytes(head, 0, head.length));
   });
-  fc.assert(property, { numRuns: budget(2000) });
+  await fc.assert(property, { numRuns: budget(2000) });
   expect(joinRecord(whole, BODY.subarray(1))).toBeUndefined();
 });

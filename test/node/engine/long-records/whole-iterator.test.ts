@@ -1,7 +1,7 @@
 /** Tests, on each store, the three ways to read the long records that `putRecord` has stored: whole, head only, and raw. */
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { bodyKey, generationRange, pageKey, recordKey, recordRange } from "../../../../node/engine/format/key-codec.ts";
 import { encodeHead, wholeRecordBytes } from "../../../../node/engine/long-records/head.ts";
@@ -67,7 +67,7 @@ describe.each(["memory", "RocksDB"] as const)("long records in the %s store", (e
       sizeBytes: fc.constantFrom(30, 2047, 2048, 16_405),
     });
     const limits = fc.record({ count: fc.integer({ min: 1, max: 40 }), maxBytes: fc.constantFrom(1, 5000, 1e9) });
-    const property = fc.asyncProperty(fc.array(row, { maxLength: 80, size: "max" }), limits, async (drawn, limit) => {
+    const property = fc.property(fc.array(row, { maxLength: 80, size: "max" }), limits, async (drawn, limit) => {
       generation++;
       const batch = store.newBatch();
       const rows = drawn.map(({ form, keyspace, kind, sizeBytes }, i) => {

@@ -4,7 +4,7 @@
  * After each event, the stored index entries must match the stored records.
  */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { OperatingError } from "../../../../node/base/errors.ts";
@@ -127,7 +127,7 @@ test("the ordered index matches a reference model and the stored records through
     fc.oneof({ weight: 3, arbitrary: event }, { weight: 2, arbitrary: fc.constantFrom(...INDEX_EVENTS) }),
     { maxLength: 40, size: "max" },
   );
-  const property = fc.asyncProperty(writes, events, async (operations, drawn) => {
+  const property = fc.property(writes, events, async (operations, drawn) => {
     const store = new ShortReads({ beforeWrite: () => nextTurn().then(nextTurn), delayRead: nextTurn });
     const played = new IndexScenario(await EngineHarness.open({ ...OPTIONS, store }));
     const first = { kind: "run", operations, keeps: true } as const;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type HashedKey, KeyBlock } from "../../../../node/engine/ordered/key-block.ts";
 import { budget } from "../../../support/random-budget.ts";
@@ -19,7 +19,7 @@ function runsOf(block: KeyBlock): string[][] {
   return runs;
 }
 
-test("a KeyBlock finds and sorts its keys correctly despite hash collisions, zero bytes and long prefixes", () => {
+test("a KeyBlock finds and sorts its keys correctly despite hash collisions, zero bytes and long prefixes", async () => {
   const tail = fc.string({ unit: fc.constantFrom("\0", "a", "\xff"), maxLength: 6 });
   const text = fc.tuple(fc.constantFrom(0, 125, 128), tail).map(([length, end]) => "k".repeat(length) + end);
   const keys = fc.array(fc.tuple(fc.constantFrom(0, 1, 2 ** 32 - 1), text), { maxLength: 300, size: "max" });
@@ -37,7 +37,7 @@ test("a KeyBlock finds and sorts its keys correctly despite hash collisions, zer
     expect(runs).toEqual(runs.map((run) => run.toSorted()));
     expect(runs.flat().sort()).toEqual([...model.keys()].sort());
   });
-  fc.assert(property, { numRuns: budget(20) });
+  await fc.assert(property, { numRuns: budget(20) });
 });
 
 test("a full KeyBlock consists of four sorted runs of 16,384 keys", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { codeOf } from "../../../../node/base/errors.ts";
 import { RunCursor, RunWriter } from "../../../../node/engine/ordered/run-format.ts";
@@ -46,8 +46,8 @@ const run = fc
   .uniqueArray(entry, { selector: ({ name }) => name, maxLength: 30, size: "max" })
   .map((entries) => entries.map((one) => ({ ...one })).sort((a, b) => (a.name < b.name ? -1 : 1)));
 
-test("a sorted run of index entries round-trips through encoding", () => {
-  fc.assert(fc.property(run, (entries) => void expect(read(write(entries))).toEqual(entries)));
+test("a sorted run of index entries round-trips through encoding", async () => {
+  await fc.assert(fc.property(run, (entries) => void expect(read(write(entries))).toEqual(entries)));
 });
 
 test("index blocks of short keys stay below RocksDB's blob threshold of 2 KiB", () => {
@@ -55,7 +55,7 @@ test("index blocks of short keys stay below RocksDB's blob threshold of 2 KiB", 
   expect(Math.max(...write(entries).map(({ length }) => length))).toBeLessThan(2048);
 });
 
-test("decoding random bytes as an index block throws no error other than StoreCorrupt", () => {
+test("decoding random bytes as an index block throws no error other than StoreCorrupt", async () => {
   const bytes = fc.array(fc.oneof(fc.nat(3), fc.nat(255)), { maxLength: 40 });
   const property = fc.property(bytes, (block) => {
     try {
@@ -64,7 +64,7 @@ test("decoding random bytes as an index block throws no error other than StoreCo
       return codeOf(error) === "StoreCorrupt";
     }
   });
-  fc.assert(property, { numRuns: budget(2000) });
+  await fc.assert(property, { numRuns: budget(2000) });
 });
 
 test("both the reader and the writer of index blocks reject keys in descending order", () => {

@@ -1,12 +1,12 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { type PendingRead, PendingReads } from "../../../../node/engine/reads/pending-reads.ts";
 
 /** Returns an entry with a colliding hash: all keys fall into two buckets, and some have exactly the same hash. */
 const entryOf = (key: number) => ({ hash: (key % 2) + 2 ** 20 * (key % 3), databaseKey: Buffer.from(`k${key}`) });
 
-test("PendingReads finds exactly the reads that were added and not removed", () => {
-  fc.assert(
+test("PendingReads finds exactly the reads that were added and not removed", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.nat(11), { minLength: 1, maxLength: 60 }), (toggled) => {
       const pending = new PendingReads<PendingRead>();
       const model = new Map<number, PendingRead>();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { recordKey } from "../../../../node/engine/format/key-codec.ts";
 import { recordPayloadStart, SCANNED_VALUE_BYTES } from "../../../../node/engine/format/record-format.ts";
@@ -7,9 +7,9 @@ import { View } from "../../../../node/engine/transaction.ts";
 
 const bytes = fc.uint8Array({ maxLength: 80 }).map((array) => Buffer.from(array));
 
-test("a RecordPack returns each record's key and value prefix, and finds records by hash", () => {
+test("a RecordPack returns each record's key and value prefix, and finds records by hash", async () => {
   const record = fc.record({ hash: fc.nat(50), key: bytes, value: bytes });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(record, { maxLength: 200 }), fc.nat(51), (records, from) => {
       records.sort((a, b) => a.hash - b.hash);
       const pack = new RecordPack();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bufferOf, forEachEntry, PackedBatch } from "../../../../node/engine/store/packed-batch.ts";
 
@@ -6,8 +6,8 @@ const bytes = fc
   .tuple(fc.nat(255), fc.oneof(fc.nat(20), fc.nat(70_000)))
   .map(([fill, length]) => Buffer.alloc(length, fill));
 
-test("a packed batch unpacks to the same puts and deletes in order, after its buffers are transferred", () => {
-  fc.assert(
+test("a packed batch unpacks to the same puts and deletes in order, after its buffers are transferred", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(bytes, fc.option(bytes, { nil: undefined }))), (operations) => {
       const batch = new PackedBatch();
       for (const [key, value] of operations) value === undefined ? batch.delete(key) : batch.put(key, value);

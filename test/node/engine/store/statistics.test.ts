@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { RocksStore } from "../../../../node/engine/rocksdb/rocksdb-store.ts";
 import { parseStatistics } from "../../../../node/engine/rocksdb/statistics-text.ts";
@@ -51,12 +51,12 @@ test("parseStatistics does not count flushes as compactions, and counts both wri
   expect(parseStatistics(CF_STATS, DB_STATS)).toEqual(expected);
 });
 
-test("parseStatistics returns finite, non-negative numbers for garbled input", () => {
+test("parseStatistics returns finite, non-negative numbers for garbled input", async () => {
   const damaged = (text: string) =>
     fc
       .tuple(fc.nat(text.length), fc.nat(30), fc.string())
       .map(([at, cut, put]) => text.slice(0, at) + put + text.slice(at + cut));
-  fc.assert(
+  await fc.assert(
     fc.property(damaged(CF_STATS), damaged(DB_STATS), (cfStats, dbStats) =>
       Object.values(parseStatistics(cfStats, dbStats)).every((value) => Number.isFinite(value) && value >= 0),
     ),

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import { type Transaction, View } from "../../../../node/engine/transaction.ts";
@@ -40,7 +40,7 @@ const step = fc.oneof(
 
 test("a rollback undoes in-place page edits, both in the cache and in what is recovered after a crash", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(step, { maxLength: 30 }), async (steps) => {
+    fc.property(fc.array(step, { maxLength: 30 }), async (steps) => {
       const { harness, log } = await openHolding();
       let model = new SlotModel();
       for (const each of steps) {
@@ -87,7 +87,7 @@ test("a rollback restores a whole page after any number of partial edits", async
   });
   const view = new View();
   await fc.assert(
-    fc.asyncProperty(fc.array(edit, { minLength: 1, maxLength: 6 }), async (edits) => {
+    fc.property(fc.array(edit, { minLength: 1, maxLength: 6 }), async (edits) => {
       await harness.run((tx) => {
         for (const { from, size, capacity, fill } of edits) {
           const { buf, start, end } = tx.editPage(tree, 1, { capacity, from, to: from + size });
@@ -169,7 +169,7 @@ test("trees match a reference model when their changes are interrupted by cache 
   const change = fc.record({ numbers: fc.array(fc.nat(1_000_000), { maxLength: 40 }), keeps: fc.nat(3) });
   let missCount = 0;
   await fc.assert(
-    fc.asyncProperty(fc.array(change, { maxLength: 40 }), async (changes) => {
+    fc.property(fc.array(change, { maxLength: 40 }), async (changes) => {
       const harness = await EngineHarness.open({ engine: { cacheBytes: TINY_CACHE_BYTES } });
       harness.slowReads(1000);
       const trees = new TwoTrees();

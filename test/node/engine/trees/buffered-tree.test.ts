@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
 import { finishSteps } from "../../../../node/base/steps.ts";
@@ -122,7 +122,7 @@ function stir(scene: Scene, random: Prng, deletedShare: number): void {
   else scene.put([n], dice < 700 ? 150 : random.nextBelow(300));
 }
 
-test("a tree with write buffers behaves like a sorted map as it grows, changes and is emptied", () => {
+test("a tree with write buffers behaves like a sorted map as it grows, changes and is emptied", async () => {
   const settings = fc.record({
     seed: fc.nat(),
     hashBits: fc.constantFrom(32, 19, 16, 13),
@@ -144,7 +144,7 @@ test("a tree with write buffers behaves like a sorted map as it grows, changes a
     }
     expect(scene.stored.tx.pages.size).toBe(1);
   });
-  fc.assert(property, { numRuns: budget(4) });
+  await fc.assert(property, { numRuns: budget(4) });
 });
 
 test("the same writes produce identical pages, whether they are batched or made in separate transactions", () => {

@@ -1,6 +1,6 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { finishSteps } from "../../../../node/base/steps.ts";
 import { ByteTree } from "../../../../node/engine/trees/byte-tree.ts";
@@ -67,8 +67,8 @@ describe.each([
   { name: "cached", missEverything: false, numRuns: budget(100) },
   { name: "uncached", missEverything: true, numRuns: budget(30) },
 ])("a ByteTree ($name)", ({ missEverything, numRuns }) => {
-  test("behaves like a byte string and keeps its invariants", () => {
-    fc.assert(
+  test("behaves like a byte string and keeps its invariants", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 25 }), (steps) => {
         const stored = new StoredTree(new ByteTree(), missEverything);
         let model: Buffer = Buffer.alloc(0);
@@ -104,7 +104,7 @@ test("the unwritten zeros of a sparse string occupy no pages", () => {
   for (const offset of [length - 1, length / 2, 10]) {
     stored.run((tree) => tree.overwrite(offset, Buffer.from("x"), 0, 1));
     checkTree(stored.tx, stored.tree);
-    expect(stored.run((tree) => readAll(tree, offset - 5000 < 0 ? 0 : offset - 5000, offset + 1)).indexOf("x")).toBe(
+    expect(stored.run((tree) => readAll(tree, Math.max(0, offset - 5000), offset + 1)).indexOf("x")).toBe(
       Math.min(offset, 5000),
     );
   }

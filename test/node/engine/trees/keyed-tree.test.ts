@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
 import { finishSteps } from "../../../../node/base/steps.ts";
@@ -137,8 +137,8 @@ describe.each([
   { name: "cached", missEverything: false, numRuns: budget(150) },
   { name: "uncached", missEverything: true, numRuns: budget(30) },
 ])("a KeyedTree ($name)", ({ missEverything, numRuns }) => {
-  test("behaves like a sorted map and keeps its invariants", () => {
-    fc.assert(
+  test("behaves like a sorted map and keeps its invariants", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 60 }), (steps) => {
         const stored = new StoredTree(new KeyedTree(), missEverything);
         const model = new Map<string, string>();
@@ -155,9 +155,9 @@ describe.each([
     );
   });
 
-  test("supports look-ups by rank, and iteration in both directions from any key", () => {
+  test("supports look-ups by rank, and iteration in both directions from any key", async () => {
     const anyKeys = fc.uniqueArray(fc.nat(5000), { minLength: 1, maxLength: 600 });
-    fc.assert(
+    await fc.assert(
       fc.property(anyKeys, fc.nat(5000), fc.nat(4), (numbers, probe, steps) => {
         const stored = new StoredTree(new KeyedTree(), missEverything);
         const keys = numbers.map((n) => Buffer.from(`${n} `.padStart(5 + (n % 40), "0")));
@@ -246,7 +246,7 @@ test("removing everything leaves one empty page", () => {
   }
 });
 
-test("batched inserts produce the same results and identical pages as single inserts", () => {
+test("batched inserts produce the same results and identical pages as single inserts", async () => {
   const batch = fc.record({
     seed: fc.nat(),
     count: fc.nat(500),
@@ -255,7 +255,7 @@ test("batched inserts produce the same results and identical pages as single ins
     deletedShare: fc.constantFrom(0, 0.3),
   });
   let greatestHeight = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(batch, { maxLength: 5 }), fc.constantFrom(2, 4, 60), (batches, keyBytes) => {
       const [inRuns, single] = [new StoredTree(new KeyedTree(), false), new StoredTree(new KeyedTree(), false)];
       for (const { seed, count, order, valueSizes, deletedShare } of batches) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { finishSteps } from "../../../../node/base/steps.ts";
 import { View } from "../../../../node/engine/transaction.ts";
@@ -141,8 +141,8 @@ describe.each([
   { name: "cached", missEverything: false, numRuns: budget(150) },
   { name: "uncached", missEverything: true, numRuns: budget(30) },
 ])("a ListTree ($name)", ({ missEverything, numRuns }) => {
-  test("behaves like an array and keeps its invariants", () => {
-    fc.assert(
+  test("behaves like an array and keeps its invariants", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 40 }), (steps) => {
         const stored = new StoredTree(new ListTree(), missEverything);
         const model: string[] = [];

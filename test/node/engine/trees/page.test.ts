@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { View } from "../../../../node/engine/transaction.ts";
 import {
@@ -174,8 +174,8 @@ const keySet = fc
   .uniqueArray(anyKey, { maxLength: 160, size: "max", selector: (key) => Buffer.from(key).toString("hex") })
   .map((keys) => keys.map((key) => Buffer.from(key)).sort(Buffer.compare));
 
-test("findElement agrees with a linear search", () => {
-  fc.assert(
+test("findElement agrees with a linear search", async () => {
+  await fc.assert(
     fc.property(keySet, fc.array(anyKey, { maxLength: 20 }), (keys, others) => {
       const page = new View();
       makeLeafPage(page, KEYED, 16_384);
@@ -193,8 +193,8 @@ test("findElement agrees with a linear search", () => {
   );
 });
 
-test("findChild agrees with a linear search", () => {
-  fc.assert(
+test("findChild agrees with a linear search", async () => {
+  await fc.assert(
     fc.property(keySet, fc.array(anyKey, { maxLength: 20 }), (keys, others) => {
       const separators = keys.filter((key) => key.length > 0);
       const page = new View();
@@ -214,7 +214,7 @@ test("findChild agrees with a linear search", () => {
   );
 });
 
-test("an inner page keeps the correct element count of each child through random inserts and removals", () => {
+test("an inner page keeps the correct element count of each child through random inserts and removals", async () => {
   const change = fc.oneof(
     {
       weight: 4,
@@ -226,7 +226,7 @@ test("an inner page keeps the correct element count of each child through random
     { weight: 2, arbitrary: fc.record({ set: fc.nat(), count: fc.integer({ min: 1, max: 2 ** 32 }) }) },
     { weight: 1, arbitrary: fc.record({ from: fc.nat(), length: fc.integer({ min: 1, max: 3 }) }) },
   );
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.constantFrom(KEYED, LIST),
       fc.array(change, { minLength: 1, maxLength: 120, size: "max" }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Prng } from "../../../../node/base/prng.ts";
 import { KeyedTree } from "../../../../node/engine/trees/keyed-tree.ts";
@@ -47,9 +47,9 @@ function insert(tree: Tree, all: readonly Entry[]): void {
 test.each([
   ["keyed tree", () => new KeyedTree()],
   ["list", () => new ListTree()],
-])("bulk appending produces the same pages as single inserts at the end: %s", (_, makeTree: () => Tree) => {
+])("bulk appending produces the same pages as single inserts at the end: %s", async (_, makeTree: () => Tree) => {
   let greatestHeight = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(entries, (all) => {
       const [appended, inserted] = [new StoredTree(makeTree(), false), new StoredTree(makeTree(), false)];
       appended.run((tree) => append(tree, all));

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { MAX_CACHED_RULES, PermissionsCache } from "../../../../node/meta/acl/permissions.ts";
 import {
@@ -98,9 +98,9 @@ describe("ACL SETUSER", () => {
     fc.constantFrom("(", ")", "+get)", "-@read", "+config|get", "nopass"),
   );
 
-  it("turns random input into either a one-line error or rules that round-trip through storage", () => {
+  it("turns random input into either a one-line error or rules that round-trip through storage", async () => {
     let acceptedCount = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(anyWord, { maxLength: 4 }), fc.array(anyWord, { maxLength: 2 }), (first, second) => {
         const user = applyUserRules(undefined, "a", first);
         if (typeof user === "string") return /^[^\r\n]{1,400}$/.test(user);

@@ -1,6 +1,6 @@
 /** Compares the key lookup of a Range table with a linear search through the first keys of all its ranges. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { hashLayout, layoutOf, slotOf, slotOfPrefix, slotsBetween } from "../../../../node/meta/slot.ts";
 import { endOfPrefix, KeyRanges } from "../../../../node/meta/tables/key-ranges.ts";
@@ -34,8 +34,8 @@ function searchSlots(firstKeys: readonly Buffer[], from: Buffer, isWithin: (key:
 
 const hasPrefix = (key: Buffer, prefix: Buffer) => key.subarray(0, prefix.length).equals(prefix);
 
-test("a key belongs to the slot with the greatest first key that is less than or equal to it", () => {
-  fc.assert(
+test("a key belongs to the slot with the greatest first key that is less than or equal to it", async () => {
+  await fc.assert(
     fc.property(firstKeyLists, fc.array(keys), keys, (firstKeys, others, frame) => {
       const layout = layoutFrom(firstKeys);
       const all = [...firstKeys, ...others];
@@ -47,8 +47,8 @@ test("a key belongs to the slot with the greatest first key that is less than or
   );
 });
 
-test("each range ends where the next range begins", () => {
-  fc.assert(
+test("each range ends where the next range begins", async () => {
+  await fc.assert(
     fc.property(firstKeyLists, (firstKeys) => {
       const ranges = new KeyRanges(firstKeys);
       const sorted = firstKeys.toSorted(Buffer.compare);
@@ -61,8 +61,8 @@ test("each range ends where the next range begins", () => {
   );
 });
 
-test("slotsBetween returns the slots that overlap a half-open interval, in key order", () => {
-  fc.assert(
+test("slotsBetween returns the slots that overlap a half-open interval, in key order", async () => {
+  await fc.assert(
     fc.property(firstKeyLists, keys, fc.option(keys, { nil: undefined }), (firstKeys, from, to) => {
       const isWithin = (key: Buffer) => key.compare(from) >= 0 && (to === undefined || key.compare(to) < 0);
       expect(slotsBetween(layoutFrom(firstKeys), from, to)).toEqual(searchSlots(firstKeys, from, isWithin));
@@ -71,8 +71,8 @@ test("slotsBetween returns the slots that overlap a half-open interval, in key o
   );
 });
 
-test("slotOfPrefix returns a slot only if all keys with the prefix belong to it", () => {
-  fc.assert(
+test("slotOfPrefix returns a slot only if all keys with the prefix belong to it", async () => {
+  await fc.assert(
     fc.property(firstKeyLists, keys, (firstKeys, prefix) => {
       const layout = layoutFrom(firstKeys);
       const met = searchSlots(firstKeys, prefix, (key) => hasPrefix(key, prefix));
@@ -83,8 +83,8 @@ test("slotOfPrefix returns a slot only if all keys with the prefix belong to it"
   );
 });
 
-test("a key is in [prefix, endOfPrefix(prefix)) exactly if it starts with the prefix", () => {
-  fc.assert(
+test("a key is in [prefix, endOfPrefix(prefix)) exactly if it starts with the prefix", async () => {
+  await fc.assert(
     fc.property(keys, keys, keys, (prefix, other, tail) => {
       const end = endOfPrefix(prefix);
       for (const key of [other, Buffer.concat([prefix, tail])]) {

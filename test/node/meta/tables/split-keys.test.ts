@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import {
   findFirstKeysFault,
@@ -36,9 +36,9 @@ test.each<[string, string[], number | undefined]>([
   expect([fault?.index, fault?.message]).toEqual([index, expect.stringContaining(words)]);
 });
 
-test("splitKeysOf recovers the split keys from the first keys, whatever the order of the slots", () => {
+test("splitKeysOf recovers the split keys from the first keys, whatever the order of the slots", async () => {
   const unit = fc.constantFrom(..."\0\x7f a{é\ufeff\ufffd\u{1f600}");
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uniqueArray(fc.string({ unit, minLength: 1 }), { minLength: 1 }), (keys) => {
       keys.sort((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
       const firstKeys = firstKeysOf(keys).toReversed();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { replicaId } from "../../../../node/meta/ids.ts";
 import {
@@ -33,8 +33,8 @@ describe("an encoded slot assignment", () => {
     expect(decodeAssignment(value, "example")).toEqual(slots);
   });
 
-  test("has version 3 only if a replica has a set mark, because 0.7.0 refuses that version", () => {
-    fc.assert(
+  test("has version 3 only if a replica has a set mark, because 0.7.0 refuses that version", async () => {
+    await fc.assert(
       fc.property(slotsArbitrary(), (slots) => {
         const hasSet = slots.some(({ replicas }) => replicas.some(isMarked));
         expect([encodeAssignment(slots)[0] === 3, encodeAssignmentChange(slots, [...slots.keys()])[0] === 3]).toEqual([
@@ -45,8 +45,8 @@ describe("an encoded slot assignment", () => {
     );
   });
 
-  test("decodes to the original assignment", () => {
-    fc.assert(
+  test("decodes to the original assignment", async () => {
+    await fc.assert(
       fc.property(slotsArbitrary(), (slots) => {
         expect(decodeAssignment(encodeAssignment(slots), "x")).toEqual(slots);
       }),

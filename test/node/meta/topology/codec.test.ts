@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { decodeJson } from "../../../../node/base/decode.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
@@ -6,17 +6,17 @@ import { decodeTopology, encodeTopology, topologyDocumentSchema } from "../../..
 import type { Topology } from "../../../../node/meta/topology/topology.ts";
 import { nodeIdOf, topologyArbitrary, topologyNode } from "../../../support/topology-arbitrary.ts";
 
+const samples = await fc.sample(topologyArbitrary(), { numRuns: 50, seed: 1 });
+
 function sample(): Topology {
-  const topology = fc
-    .sample(topologyArbitrary(), { numRuns: 50, seed: 1 })
-    .find(({ assignments }) => assignments.size > 1);
+  const topology = samples.find(({ assignments }) => assignments.size > 1);
   if (!topology) throw new Error("no sample has two tables");
   return topology;
 }
 
 describe("the topology document", () => {
-  test("round-trips through JSON", () => {
-    fc.assert(
+  test("round-trips through JSON", async () => {
+    await fc.assert(
       fc.property(topologyArbitrary(), (topology) => {
         const decoded = decodeTopology(JSON.parse(JSON.stringify(encodeTopology(topology))));
         expect(decoded).toEqual({ ok: true, value: topology });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { replicaId } from "../../../../node/meta/ids.ts";
@@ -12,8 +12,8 @@ const overJson = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 const later = (from: Topology, to: Topology): Topology => ({ ...to, epoch: from.epoch + 1 });
 
 describe("a topology delta", () => {
-  test("transforms the old topology into the new one", () => {
-    fc.assert(
+  test("transforms the old topology into the new one", async () => {
+    await fc.assert(
       fc.property(topologyArbitrary(), topologyArbitrary(), (from, other) => {
         // A table in both topologies must have the same slot count, because ids are never reused and slot counts never change.
         fc.pre([...other.tables.values()].every(({ id, slots }) => (from.tables.get(id)?.slots ?? slots) === slots));
@@ -24,10 +24,10 @@ describe("a topology delta", () => {
     );
   });
 
-  test("contains only the slot that changed", () => {
-    const from = fc
-      .sample(topologyArbitrary(), { numRuns: 100, seed: 2 })
-      .find(({ assignments }) => [...assignments.values()].some(({ length }) => length === 64));
+  test("contains only the slot that changed", async () => {
+    const from = (await fc.sample(topologyArbitrary(), { numRuns: 100, seed: 2 })).find(({ assignments }) =>
+      [...assignments.values()].some(({ length }) => length === 64),
+    );
     if (!from) throw new Error("no sample has 64 slots");
     const [table, slots] = [...from.assignments].find(([, { length }]) => length === 64) ?? [];
     if (!table || !slots) throw new Error("unreachable");
@@ -42,10 +42,10 @@ describe("a topology delta", () => {
     expect(applyDelta(from, overJson(delta))).toEqual({ ok: true, value: to });
   });
 
-  test("carries a change of only a replica's set mark", () => {
-    const base = fc
-      .sample(topologyArbitrary(), { numRuns: 100, seed: 2 })
-      .find(({ assignments }) => assignments.size > 0) as Topology;
+  test("carries a change of only a replica's set mark", async () => {
+    const base = (await fc.sample(topologyArbitrary(), { numRuns: 100, seed: 2 })).find(
+      ({ assignments }) => assignments.size > 0,
+    ) as Topology;
     const [table, slots] = present([...base.assignments][0], "a placed table");
     const marked = (mark: SetMark): Topology => {
       const replicas = [withSetMark({ id: replicaId(9), node: nodeIdOf(1) }, mark)];
@@ -65,8 +65,8 @@ describe("a topology delta", () => {
     }
   });
 
-  test("is rejected if it is for another epoch or cluster, or is malformed", () => {
-    const from = fc.sample(topologyArbitrary(), { numRuns: 1, seed: 3 })[0] as Topology;
+  test("is rejected if it is for another epoch or cluster, or is malformed", async () => {
+    const from = (await fc.sample(topologyArbitrary(), { numRuns: 1, seed: 3 }))[0] as Topology;
     const delta = diffTopology(from, later(from, from));
     expect(applyDelta({ ...from, epoch: from.epoch + 7 }, delta)).toMatchObject({ ok: false, path: "from" });
     expect(applyDelta(from, { ...delta, clusterId: "d".repeat(32) })).toMatchObject({ ok: false, path: "clusterId" });

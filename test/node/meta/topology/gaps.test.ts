@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { addGap, commonGaps, type Gap, isInGap, MAX_GAPS, withMissing } from "../../../../node/meta/topology/gaps.ts";
 
@@ -12,8 +12,8 @@ const gapsArbitrary = fc
   .map((ends) => ends.flatMap((first, i): Gap[] => (i % 2 === 0 ? [[first, ends[i + 1] ?? HIGHEST]] : [])));
 
 describe("lists of missing number ranges", () => {
-  test("commonGaps returns the intersection of two lists", () => {
-    fc.assert(
+  test("commonGaps returns the intersection of two lists", async () => {
+    await fc.assert(
       fc.property(gapsArbitrary, gapsArbitrary, (a, b) => {
         const other = inside(b);
         expect(inside(commonGaps(a, b))).toEqual(inside(a).filter((number) => other.includes(number)));
@@ -21,8 +21,8 @@ describe("lists of missing number ranges", () => {
     );
   });
 
-  test("withMissing adds numbers and keeps the gaps sorted", () => {
-    fc.assert(
+  test("withMissing adds numbers and keeps the gaps sorted", async () => {
+    await fc.assert(
       fc.property(gapsArbitrary, fc.shuffledSubarray(numbers), (gaps, added) => {
         const all = withMissing(gaps, added);
         expect(inside(all)).toEqual(numbers.filter((number) => isInGap(gaps, number) || added.includes(number)));

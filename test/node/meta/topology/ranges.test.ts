@@ -1,6 +1,6 @@
 /** Tests how a Range table is encoded in the topology document and in topology deltas. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { firstKeysOf } from "../../../../node/meta/tables/split-keys.ts";
@@ -11,7 +11,7 @@ import { budget } from "../../../support/random-budget.ts";
 import { slotsArbitrary, topologyArbitrary } from "../../../support/topology-arbitrary.ts";
 
 const ID = tableId(9);
-const [BASE] = fc.sample(topologyArbitrary(), { numRuns: 1, seed: 1 }) as [Topology];
+const [BASE] = (await fc.sample(topologyArbitrary(), { numRuns: 1, seed: 1 })) as [Topology];
 const overJson = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
 
 function withRanges(before: Topology, over: Partial<TopologyTable>, assignment?: readonly SlotAssignment[]): Topology {
@@ -33,8 +33,8 @@ function withRanges(before: Topology, over: Partial<TopologyTable>, assignment?:
   return { ...before, epoch: before.epoch + 1, tables: new Map(before.tables).set(ID, table), assignments };
 }
 
-test("a Range table with any slot count round-trips through a topology document and a delta", () => {
-  fc.assert(
+test("a Range table with any slot count round-trips through a topology document and a delta", async () => {
+  await fc.assert(
     fc.property(slotsArbitrary([2, 3, 7, 27]), (slots) => {
       const value = withRanges(BASE, {}, slots);
       expect(decodeTopology(overJson(encodeTopology(value)))).toEqual({ ok: true, value });

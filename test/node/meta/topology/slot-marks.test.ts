@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { crc32 } from "../../../../node/base/bytes/crc32.ts";
 import { replicaId } from "../../../../node/meta/ids.ts";
@@ -35,8 +35,8 @@ test("slot marks that refer to a nonexistent replica are rejected", () => {
   expect(() => decodeAssignment(value, "k")).toThrow(/slot 0: its marks name a replica/);
 });
 
-test("a delta includes a slot whose only change is its marks", () => {
-  fc.assert(
+test("a delta includes a slot whose only change is its marks", async () => {
+  await fc.assert(
     fc.property(topologyArbitrary(), (topology) => {
       const withFirst = (first: SlotAssignment) => ({
         ...topology,

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { replicaId, tableId } from "../../../../node/meta/ids.ts";
 import type { SlotAssignment, Topology } from "../../../../node/meta/topology/topology.ts";
@@ -7,7 +7,7 @@ import { nodeIdOf, topologyArbitrary } from "../../../support/topology-arbitrary
 
 const TABLE = tableId(1);
 const SLOTS = [0, 1, 2, 3];
-const empty = fc.sample(topologyArbitrary(), { numRuns: 1, seed: 5 })[0] as Topology;
+const empty = (await fc.sample(topologyArbitrary(), { numRuns: 1, seed: 5 }))[0] as Topology;
 
 function slotOf(term: number, leader: number): SlotAssignment {
   const replicas = [0, 1, 2].map((number) => ({ id: replicaId(number + 1), node: nodeIdOf(number) }));
@@ -23,7 +23,7 @@ const change = fc.record({
 
 test("routing uses a slot's elected leader unless the manager's topology has a later term", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(change), async (changes) => {
+    fc.property(fc.array(change), async (changes) => {
       let slots = SLOTS.map(() => slotOf(1, 0));
       let base: Topology = { ...empty, tables: new Map(), assignments: new Map([[TABLE, slots]]) };
       const routes = new ElectedTopology({ isConfirmed: true, current: () => base, onChange: () => () => {} });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type CandidateView, decideCandidacy, type OtherReplica } from "../../../../node/replication/core/candidacy.ts";
 import type { Standing, StandingKind } from "../../../../node/wire/replication/positions.ts";
@@ -117,7 +117,7 @@ describe("a candidate that chooses its own term", () => {
   });
 });
 
-it("a candidate never leads with a worse log than an eligible replica reported, or in a term that was already used", () => {
+it("a candidate never leads with a worse log than an eligible replica reported, or in a term that was already used", async () => {
   const anyPosition = fc.record({ term: fc.nat(6), index: fc.nat(6), crc: fc.constant(0) });
   const anyStanding = fc.record({
     kind: fc.constantFrom<StandingKind>("standing", "copying", "leading", "absent", "refusing"),
@@ -139,7 +139,7 @@ it("a candidate never leads with a worse log than an eligible replica reported, 
     last: anyPosition,
     others: fc.array(anyOther, { maxLength: 3 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(anyView, (view) => {
       const step = decideCandidacy(view);
       if (step.kind === "raise") expect(step.term).toBeGreaterThan(Math.max(view.term, view.seenTerm) - 1);

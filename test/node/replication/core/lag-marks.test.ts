@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { LagMarks, MAX_MARKS } from "../../../../node/replication/core/lag-marks.ts";
 import { budget } from "../../../support/random-budget.ts";
@@ -13,9 +13,9 @@ test("a stalled follower's lag is the time since it stalled", () => {
   for (let i = 0; i < 10 * MAX_MARKS; i++) expect(marks.measure(6 + i, 5, 1000 * i)).toBe(1000 * i);
 });
 
-test("the measured lag is exact for up to MAX_MARKS samples, and is never overestimated after that", () => {
+test("the measured lag is exact for up to MAX_MARKS samples, and is never overestimated after that", async () => {
   const steps = fc.array(fc.tuple(fc.nat(9), fc.nat(6)), { maxLength: 200, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (all) => {
       const marks = new LagMarks();
       const samples: number[] = [];

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   compareLogs,
@@ -72,9 +72,9 @@ describe("after comparing logs, the leader", () => {
     expect(compareLogs(leader, logOf(repeat(1, 9)).last)).toEqual({ kind: "snapshot", cause: "logGone" });
   });
 
-  it("finds the last common entry of diverged logs in at most three rounds", () => {
+  it("finds the last common entry of diverged logs in at most three rounds", async () => {
     const length = fc.nat(3000);
-    fc.assert(
+    await fc.assert(
       fc.property(length, length, fc.integer({ min: 1, max: 3000 }), (common, leaderTail, followerTail) => {
         const leader = logOf([...repeat(1, common), ...repeat(2, leaderTail)]);
         const follower = logOf([...repeat(1, common), ...repeat(3, followerTail)]);
@@ -104,9 +104,9 @@ describe("after comparing logs, the leader", () => {
     },
   );
 
-  it("never has the follower truncate a common entry", () => {
+  it("never has the follower truncate a common entry", async () => {
     const anyLength = fc.integer({ min: 1, max: 40 });
-    fc.assert(
+    await fc.assert(
       fc.property(anyLength, anyLength, anyLength, fc.nat(30), fc.nat(30), (common, a, b, goneA, goneB) => {
         const leader = logOf([...repeat(1, common), ...repeat(2, a)], 1 + Math.min(goneA, common + a));
         const follower = logOf([...repeat(1, common), ...repeat(3, b)], 1 + Math.min(goneB, common + b));

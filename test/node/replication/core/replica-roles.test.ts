@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { replicaId, type TableId, tableId } from "../../../../node/meta/ids.ts";
 import type { Topology } from "../../../../node/meta/topology/topology.ts";
@@ -187,8 +187,8 @@ describe("the role planner", () => {
     expect(heedPromise(wanted(3, "self"), SELF, { term: 4, vote: replicaId(55) })).toEqual(wanted(3, "self"));
   });
 
-  it("never plans two leaders for a slot, or a leader in a term that the replica has already seen", () => {
-    fc.assert(
+  it("never plans two leaders for a slot, or a leader in a term that the replica has already seen", async () => {
+    await fc.assert(
       fc.property(topologyArbitrary(), fc.nat(), (topology, seenTerm) => {
         const ids = [...topology.assignments.values()].flat().flatMap(({ replicas }) => replicas.map(({ id }) => id));
         fc.pre(new Set(ids).size === ids.length);

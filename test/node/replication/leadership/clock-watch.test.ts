@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { silentLogger } from "../../../../node/base/log.ts";
 import { RENEW_MS } from "../../../../node/meta/lease-rules.ts";
@@ -128,9 +128,9 @@ describe("the node's time", () => {
   });
 });
 
-test("the first estimate of clock skew is within 500 ms, and network delays never make it worse", () => {
+test("the first estimate of clock skew is within 500 ms, and network delays never make it worse", async () => {
   const delays = fc.array(fc.tuple(fc.nat(3000), fc.nat(3000)), { minLength: 1 });
-  fc.assert(
+  await fc.assert(
     fc.property(delays, (readings) => {
       let knownMs: number | undefined;
       for (const [i, [thereMs, backMs]] of readings.entries()) {

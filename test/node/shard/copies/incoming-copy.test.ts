@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { Pace } from "../../../../node/base/time/pace.ts";
@@ -39,7 +39,7 @@ const anyRun = fc.record({
 });
 
 test("a resumed copy ends up identical to the snapshot, whatever the earlier attempt left behind", async () => {
-  const property = fc.asyncProperty(fc.array(anyRun), fc.nat(300), async (runs, offeredCount) => {
+  const property = fc.property(fc.array(anyRun), fc.nat(300), async (runs, offeredCount) => {
     const left: SnapshotEntry[] = [];
     const snapshot: SnapshotEntry[] = [];
     let tree = 0;
@@ -76,7 +76,7 @@ test("a resumed copy ends up identical to the snapshot, even if long records wer
     lost: fc.constantFrom("nothing", "nothing", "head", "body"),
   });
   const rows = fc.array(row, { maxLength: 120, size: "max" });
-  const property = fc.asyncProperty(rows, fc.nat(40), async (drawn, offeredCount) => {
+  const property = fc.property(rows, fc.nat(40), async (drawn, offeredCount) => {
     const name = { buf: Buffer.from("k"), start: 0, end: 1 };
     const keyOf = (i: number) => recordKey({ generation: GENERATION, keyspace: Math.floor(i / 30) }, i, name);
     const entryOf = (i: number, bytes: number) =>

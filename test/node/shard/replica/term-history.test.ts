@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { findFirstLost, readHistory } from "../../../../node/shard/replica/term-history.ts";
 
@@ -15,10 +15,10 @@ function historyOf(terms: readonly number[], appliedCount: number) {
   });
 }
 
-test("findFirstLost finds the first diverging entry from two term histories, however much of each log is applied", () => {
+test("findFirstLost finds the first diverging entry from two term histories, however much of each log is applied", async () => {
   const termsIn = (...terms: number[]) => fc.array(fc.constantFrom(...terms)).map((some) => some.toSorted());
   const logs = fc.tuple(termsIn(1, 2, 3), termsIn(4, 6), termsIn(5, 7), fc.nat(), fc.nat());
-  fc.assert(
+  await fc.assert(
     fc.property(logs, ([shared, ownTail, otherTail, a, b]) => {
       const [ours, theirs] = [shared.concat(ownTail), shared.concat(otherTail)];
       const found = findFirstLost(historyOf(ours, a % (ours.length + 1)), historyOf(theirs, b % (theirs.length + 1)));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { SteadyTime } from "../../../../node/shard/time/steady-time.ts";
 
@@ -13,12 +13,12 @@ test("after the wall clock is set back, SteadyTime runs at half speed until the 
   expect(time.advance(9_000_000, 551)).toBe(9_000_000);
 });
 
-test("SteadyTime never goes back and never lags the wall clock", () => {
+test("SteadyTime never goes back and never lags the wall clock", async () => {
   const step = fc.record({
     jumpMs: fc.integer({ min: -10_000, max: 10_000 }),
     passedMs: fc.double({ min: 0, max: 5000, noNaN: true }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 50 }), (steps) => {
       const time = new SteadyTime();
       let [wallMs, monotonicMs, last] = [1e12, 0, 0];

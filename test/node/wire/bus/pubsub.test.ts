@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { busMessageCodec } from "../../../../node/wire/bus/bus.ts";
 import { eventSettingsCodec } from "../../../../node/wire/bus/event-settings.ts";
 import { interestsCodec, publicationsCodec, SUBSCRIPTION_KINDS } from "../../../../node/wire/bus/pubsub.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { quotaCodec } from "../../../../node/wire/bus/quota.ts";
 import { anyU16, anyU32, anyU64, describeCodec } from "../../../support/replication/codec-suite.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { cursorQuestionCodec } from "../../../../node/wire/bus/scan-cursors.ts";
 import { anyBytes, anyU32, anyU64, describeCodec } from "../../../support/replication/codec-suite.ts";
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { scriptDenialCodec } from "../../../../node/wire/bus/script-denial.ts";
 import { anyBytes, anyU64, describeCodec } from "../../../support/replication/codec-suite.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { type ScriptMessage, scriptMessageCodec } from "../../../../node/wire/bus/scripts.ts";
 import { anyBytes, anyU32, describeCodec } from "../../../support/replication/codec-suite.ts";

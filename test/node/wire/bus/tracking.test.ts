@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type TableId, tableId } from "../../../../node/meta/ids.ts";
 import { type MonitorMessage, monitorCodec } from "../../../../node/wire/bus/monitor.ts";
 import { type TrackingMessage, trackingCodec } from "../../../../node/wire/bus/tracking.ts";

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { cancelReadsCodec, popAnswerCodec } from "../../../../node/wire/forwarding/closed-clients.ts";
 import { anyU32, describeCodec } from "../../../support/replication/codec-suite.ts";
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { type ForwardReply, forwardReplyCodec } from "../../../../node/wire/forwarding/forward-reply.ts";
 import { anyBytes, anyU64, describeCodec } from "../../../support/replication/codec-suite.ts";
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { ByteReader } from "../../../../node/base/bytes/byte-reader.ts";
@@ -70,8 +70,8 @@ describeCodec({
   normalize: partsOf,
 });
 
-it("an encoded Forward message is never larger than forwardSizeBytes", () => {
-  fc.assert(
+it("an encoded Forward message is never larger than forwardSizeBytes", async () => {
+  await fc.assert(
     fc.property(anyForward, (message) => {
       expect(encodeMessage(forwardCodec, message).length).toBeLessThanOrEqual(forwardSizeBytes(message.commands));
     }),

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { laneWatchCodec, unwatchCodec, watchMadeCodec } from "../../../../node/wire/forwarding/watch.ts";
 import {
   anyU16,

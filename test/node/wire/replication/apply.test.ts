@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { applyAskCodec } from "../../../../node/wire/replication/apply.ts";
 import { anyU16, anyU32, describeCodec } from "../../../support/replication/codec-suite.ts";
 

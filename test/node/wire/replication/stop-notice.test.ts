@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { finalPositionsCodec, stoppingCodec } from "../../../../node/wire/replication/stop-notice.ts";
 import { anyU16, anyU32, describeCodec } from "../../../support/replication/codec-suite.ts";

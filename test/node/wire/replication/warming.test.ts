@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { ByteReader } from "../../../../node/base/bytes/byte-reader.ts";
 import { ByteWriter } from "../../../../node/base/bytes/byte-writer.ts";

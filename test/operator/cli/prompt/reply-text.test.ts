@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { codeOf } from "../../../../node/base/errors.ts";
 import { MAX_REPLY_BYTES, ReplyReader, type ShownReply } from "../../../../operator/cli/prompt/reply-reader.ts";
@@ -23,7 +23,7 @@ const { wire } = fc.letrec<{ wire: string }>((tie) => ({
   ),
 }));
 
-test("random replies parse the same however their bytes are chunked, and are formatted without control characters", () => {
+test("random replies parse the same however their bytes are chunked, and are formatted without control characters", async () => {
   const property = fc.property(fc.array(wire, { maxLength: 4 }), fc.integer({ min: 1, max: 9 }), (replies, size) => {
     const bytes = Buffer.from(replies.join(""), "latin1");
     const reader = new ReplyReader();
@@ -35,10 +35,10 @@ test("random replies parse the same however their bytes are chunked, and are for
     expect(found).toEqual(read(replies.join("")));
     expect(found.map((reply) => formatReply(reply).replaceAll("\n", "")).join()).not.toMatch(/\p{Cc}/u);
   });
-  fc.assert(property, { numRuns: budget(150) });
+  await fc.assert(property, { numRuns: budget(150) });
 });
 
-test("the reply reader refuses non-RESP bytes and oversized or too deeply nested replies with an error code", () => {
+test("the reply reader refuses non-RESP bytes and oversized or too deeply nested replies with an error code", async () => {
   const faultOf = (text: string) => {
     try {
       return void read(text);
@@ -47,7 +47,7 @@ test("the reply reader refuses non-RESP bytes and oversized or too deeply nested
     }
   };
   const noise = fc.string({ unit: fc.constantFrom(..."*$%|=!+:_-019x\n", "\r\n"), maxLength: 30 });
-  fc.assert(
+  await fc.assert(
     fc.property(noise, (text) => [undefined, "NotRedis", "TooLarge"].includes(faultOf(text))),
     { numRuns: budget(300) },
   );

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { parse } from "yaml";
 import { formatSplitKeys, formatVisibleJson } from "../../../../operator/cli/ranges/split-keys-text.ts";
@@ -22,7 +22,7 @@ const TRICKY = [
   "\u{e0041}",
 ];
 
-test("any split keys round-trip through YAML and JSON, with invisible characters escaped", () => {
+test("any split keys round-trip through YAML and JSON, with invisible characters escaped", async () => {
   const character = fc
     .oneof(fc.nat(0xd7ff), fc.integer({ min: 0xe000, max: 0x10ffff }))
     .map((code) => String.fromCodePoint(code));
@@ -35,5 +35,5 @@ test("any split keys round-trip through YAML and JSON, with invisible characters
     expect(yaml.split("\n")).toHaveLength(splitKeys.length + 4);
     expect((yaml + json).replaceAll(/[ \n]/g, "")).not.toMatch(/[\p{C}\p{Z}]/u);
   });
-  fc.assert(property, { numRuns: budget(100) });
+  await fc.assert(property, { numRuns: budget(100) });
 });

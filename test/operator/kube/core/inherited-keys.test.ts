@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { ObjectMeta } from "../../../../operator/kube/core/api-object.ts";
 import { type Metadata, planInheritedPatch, withInherited } from "../../../../operator/kube/core/inherited-keys.ts";
@@ -16,8 +16,8 @@ function sync(live: ObjectMeta, inherited: Metadata): ObjectMeta {
   return { labels: merge("labels"), annotations: merge("annotations") } as ObjectMeta;
 }
 
-test("random edits of `inheritedMetadata` leave no stale labels or annotations, and keep an object's own", () => {
-  fc.assert(
+test("random edits of `inheritedMetadata` leave no stale labels or annotations, and keep an object's own", async () => {
+  await fc.assert(
     fc.property(metadata, fc.array(metadata, { minLength: 1, maxLength: 4 }), (first, changes) => {
       const start = { labels: { ...OWN.labels, foreign: "x" }, annotations: { ...OWN.annotations, foreign: "y" } };
       let live: ObjectMeta = withInherited(start, first);

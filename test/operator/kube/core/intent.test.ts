@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { canonicalJson, findDifference } from "../../../../operator/kube/core/intent.ts";
 
@@ -94,12 +94,12 @@ describe("a desired object is not satisfied", () => {
   });
 });
 
-test("a random object has no difference from its clone, and its canonical JSON does not depend on field order", () => {
+test("a random object has no difference from its clone, and its canonical JSON does not depend on field order", async () => {
   const shuffled = (value: unknown): unknown =>
     typeof value !== "object" || value === null || Array.isArray(value)
       ? value
       : Object.fromEntries(Object.entries(value).reverse());
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.dictionary(
         fc.string({ minLength: 1 }).filter((key) => key !== "__proto__"),

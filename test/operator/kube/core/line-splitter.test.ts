@@ -1,10 +1,10 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { LineSplitter, MAX_LINE_BYTES } from "../../../../operator/kube/core/line-splitter.ts";
 
-test("LineSplitter yields the same lines at any chunk size, even if a character is split", () => {
+test("LineSplitter yields the same lines at any chunk size, even if a character is split", async () => {
   const line = fc.string({ unit: "grapheme", minLength: 1 }).map((text) => JSON.stringify(text));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(line), fc.integer({ min: 1, max: 7 }), (lines, step) => {
       const bytes = Buffer.from(lines.map((text) => `${text}\n`).join(""));
       const splitter = new LineSplitter();

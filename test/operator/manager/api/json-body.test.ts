@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { MAX_JSON_DEPTH, parseJsonBody } from "../../../../operator/manager/api/json-body.ts";
 
@@ -12,10 +12,10 @@ test("a JSON body may be nested at most MAX_JSON_DEPTH deep", () => {
   expect(parseJsonBody(nested(MAX_JSON_DEPTH + 1, '{"a":', "}"))).toEqual(refusal);
 });
 
-test("JSON within the depth limit is parsed unchanged, even with brackets in its strings", () => {
+test("JSON within the depth limit is parsed unchanged, even with brackets in its strings", async () => {
   const brackets = fc.string({ unit: fc.constantFrom("[", "{", '"', "\\", "]", "é", "a"), maxLength: 60 });
   const value = fc.jsonValue({ maxDepth: MAX_JSON_DEPTH - 2, stringUnit: "binary" });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(brackets, value), { maxLength: 4 }), (original) => {
       const text = JSON.stringify(original);
       expect(parseJsonBody(Buffer.from(text))).toEqual({ ok: true, value: JSON.parse(text) });

@@ -1,6 +1,6 @@
 import { request } from "node:http";
 import { connect } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { sha256 } from "../../../../node/base/auth/mac.ts";
 import { ProvenCaller } from "../../../../node/base/auth/proven-caller.ts";
@@ -104,19 +104,14 @@ describe("bodies that break the schema", () => {
 
   test("arbitrary JSON never causes a 5xx response", async () => {
     await fc.assert(
-      fc.asyncProperty(
-        fc.constantFrom(...VALID),
-        fc.jsonValue(),
-        fc.nat(),
-        async ([method, path, valid], value, pick) => {
-          const paths = pathsOf(valid);
-          const at = paths[pick % paths.length] ?? [];
-          for (const body of [value, replaceAt(valid, at, value)]) {
-            const { status } = await call(method, path, body);
-            expect(status).toBeLessThan(500);
-          }
-        },
-      ),
+      fc.property(fc.constantFrom(...VALID), fc.jsonValue(), fc.nat(), async ([method, path, valid], value, pick) => {
+        const paths = pathsOf(valid);
+        const at = paths[pick % paths.length] ?? [];
+        for (const body of [value, replaceAt(valid, at, value)]) {
+          const { status } = await call(method, path, body);
+          expect(status).toBeLessThan(500);
+        }
+      }),
       { numRuns: budget(100) },
     );
     expect((await call("GET", "/v1/status")).status).toBe(200);

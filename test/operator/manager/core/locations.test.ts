@@ -1,7 +1,7 @@
 /** Properties of the planner on nodes that share machines and zones. The best placement is found by trying all of them. */
 
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
@@ -97,8 +97,8 @@ const tablesArbitrary = fc.tuple(desiredArbitrary, desiredArbitrary).map(([large
   { ...small, slots: 2 },
 ]);
 
-test("a new table is spread over machines and zones as well as possible, so none of its replicas has to move", () => {
-  fc.assert(
+test("a new table is spread over machines and zones as well as possible, so none of its replicas has to move", async () => {
+  await fc.assert(
     fc.property(machinesArbitrary, tablesArbitrary, (machines, tables) => {
       const state = placed(machines, tables);
       assertBest(state);
@@ -108,7 +108,7 @@ test("a new table is spread over machines and zones as well as possible, so none
   );
 });
 
-test("after nodes join or change machines, moves reach the best spread of replicas, and no move worsens a slot's spread", () => {
+test("after nodes join or change machines, moves reach the best spread of replicas, and no move worsens a slot's spread", async () => {
   const neverWorse = (before: ClusterState, after: ClusterState) => {
     const old = scoresOf(before).flat();
     assert(
@@ -117,7 +117,7 @@ test("after nodes join or change machines, moves reach the best spread of replic
         .every((score, i) => score <= (old[i] ?? 0)),
     );
   };
-  fc.assert(
+  await fc.assert(
     fc.property(machinesArbitrary, machinesArbitrary, tablesArbitrary, fc.nat(20), (first, second, tables, choice) => {
       const moved = planState(onMachines(placed(first, tables), second), planContext());
       const end = settle(moved, choice, neverWorse);
@@ -128,9 +128,9 @@ test("after nodes join or change machines, moves reach the best spread of replic
   );
 });
 
-test("moves reach the best placement after a replica count change, a switch to Together and a drain", () => {
+test("moves reach the best placement after a replica count change, a switch to Together and a drain", async () => {
   const inputs = [machinesArbitrary, tablesArbitrary, tablesArbitrary, fc.nat(20)] as const;
-  fc.assert(
+  await fc.assert(
     fc.property(...inputs, (machines, before, after, choice) => {
       const state = declare(placed([...machines, "a1", "b1", "a2", "a1"], before), after);
       const [id, record] = present([...state.nodes][choice % state.nodes.size], "a node");

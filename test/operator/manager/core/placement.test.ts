@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
@@ -53,8 +53,8 @@ const slotsArbitrary = fc.constantFrom(1, 2, 8, 64, 256);
 const replicasArbitrary = fc.integer({ min: 1, max: 4 });
 
 describe("placing a table", () => {
-  test("gives the nodes equal shares of leaders, and spreads each slot's replicas over nodes and zones", () => {
-    fc.assert(
+  test("gives the nodes equal shares of leaders, and spreads each slot's replicas over nodes and zones", async () => {
+    await fc.assert(
       fc.property(slotsArbitrary, zonesArbitrary, replicasArbitrary, (count, zones, replicas) => {
         const slots = place(count, zones, replicas);
         expect(slots).toHaveLength(count);
@@ -66,8 +66,8 @@ describe("placing a table", () => {
     );
   });
 
-  test("spreads replicas evenly over the nodes if there are no zones", () => {
-    fc.assert(
+  test("spreads replicas evenly over the nodes if there are no zones", async () => {
+    await fc.assert(
       fc.property(slotsArbitrary, fc.integer({ min: 1, max: 9 }), replicasArbitrary, (count, nodes, replicas) => {
         const zones = new Array<string>(nodes).fill("");
         const spread = spreadOf(countBy(place(count, zones, replicas), zones, allNodes).values());
@@ -127,8 +127,8 @@ describe("repairing a table", () => {
     return { repaired, created: ids.next - 1_000_000 };
   };
 
-  test("leaves a correctly placed table unchanged", () => {
-    fc.assert(
+  test("leaves a correctly placed table unchanged", async () => {
+    await fc.assert(
       fc.property(slotsArbitrary, zonesArbitrary, replicasArbitrary, (count, zones, replicas) => {
         const slots = place(count, zones, replicas);
         expect(repair(slots, zones, { replicas }).repaired).toBe(slots);
@@ -136,8 +136,8 @@ describe("repairing a table", () => {
     );
   });
 
-  test("adds followers when more replicas are wanted, and moves nothing", () => {
-    fc.assert(
+  test("adds followers when more replicas are wanted, and moves nothing", async () => {
+    await fc.assert(
       fc.property(slotsArbitrary, zonesArbitrary, replicasArbitrary, replicasArbitrary, (count, zones, from, more) => {
         const slots = place(count, zones, from);
         const { repaired, created } = repair(slots, zones, { replicas: from + more });
@@ -152,8 +152,8 @@ describe("repairing a table", () => {
     );
   });
 
-  test("replaces a lost node's replicas and leaders, but leaves a slot leaderless if that node had its only replica", () => {
-    fc.assert(
+  test("replaces a lost node's replicas and leaders, but leaves a slot leaderless if that node had its only replica", async () => {
+    await fc.assert(
       fc.property(slotsArbitrary, zonesArbitrary, replicasArbitrary, fc.nat(), (count, zones, replicas, pick) => {
         const slots = place(count, zones, replicas);
         const gone = nodeIdOf(pick % zones.length);

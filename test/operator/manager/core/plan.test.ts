@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ReplicaId } from "../../../../node/meta/ids.ts";
 import { checkTopology } from "../../../../node/meta/topology/codec.ts";
@@ -70,13 +70,13 @@ describe("planning", () => {
     expect(slotsOf(shrunk)).toEqual(slotsOf(three));
   });
 
-  test("is idempotent, and never reuses a replica id", () => {
+  test("is idempotent, and never reuses a replica id", async () => {
     const tables = fc.array(
       fc.record({ slots: fc.constantFrom(1, 4, 16), replicas: fc.option(fc.integer({ min: 1, max: 3 })) }),
       { maxLength: 4 },
     );
     const steps = fc.array(fc.record({ replace: fc.nat(3), position: fc.boolean() }), { maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 4 }), tables, steps, (nodeCount, specs, changes) => {
         let state = clusterWith(new Array<string>(nodeCount).fill(""));
         for (const [i, spec] of specs.entries()) state = withTable(state, `t${i}`, spec);

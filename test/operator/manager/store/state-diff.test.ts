@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { decodeTopology, encodeTopology } from "../../../../node/meta/topology/codec.ts";
 import { type ClusterState, emptyState, toTopology } from "../../../../operator/manager/core/cluster-state.ts";
@@ -169,11 +169,11 @@ describe("changes appended to an assignment", () => {
     return steps;
   }
 
-  test("round-trip through the store, and are deleted with their table", () => {
+  test("round-trip through the store, and are deleted with their table", async () => {
     const runs = fc.array(fc.tuple(fc.nat(255), fc.nat(200)), { maxLength: 8 });
     const first = placed(256);
     const deleted = { ...first, tables: new Map(), assignments: new Map() };
-    fc.assert(
+    await fc.assert(
       fc.property(runs, (some) => void expect(changeKeys([...changing(first, some), deleted])).toEqual([])),
       { numRuns: budget(15) },
     );

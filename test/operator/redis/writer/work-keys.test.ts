@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { redisSlotOf } from "../../../../node/meta/slot.ts";
 import { KeyRanges } from "../../../../node/meta/tables/key-ranges.ts";
@@ -9,7 +9,7 @@ import { budget } from "../../../support/random-budget.ts";
 const anyKey = fc.string({ unit: fc.constantFrom("\0", "\x01", "p", "{", "}", "\xff"), maxLength: 4 });
 const bytesOf = (key: string) => Buffer.from(key, "latin1");
 
-test("in a Range table, the work key for a key lies in that key's range, unless the range is too narrow to hold a work key", () => {
+test("in a Range table, the work key for a key lies in that key's range, unless the range is too narrow to hold a work key", async () => {
   const property = fc.property(fc.array(anyKey, { maxLength: 30 }), anyKey, (bounds, other) => {
     const firstKeys = [...new Set([...bounds, ""])];
     const ranges = new KeyRanges(firstKeys.map(bytesOf));
@@ -24,7 +24,7 @@ test("in a Range table, the work key for a key lies in that key's range, unless 
       expect([isWorkKey(name.toString("latin1")), isWorkKey(key)]).toEqual([true, false]);
     }
   });
-  fc.assert(property, { numRuns: budget(100) });
+  await fc.assert(property, { numRuns: budget(100) });
 });
 
 test("in a Hash table, the work key for a key has the same Redis hash slot as that key", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { type Priority, WorkQueue } from "../../../../operator/runtime/core/work-queue.ts";
 
@@ -109,7 +109,7 @@ describe("the order of the work queue", () => {
   });
 });
 
-test("the work queue loses no key, and never gives a key to two workers at once", () => {
+test("the work queue loses no key, and never gives a key to two workers at once", async () => {
   const command = fc.oneof(
     fc.record({
       kind: fc.constant("add" as const),
@@ -119,7 +119,7 @@ test("the work queue loses no key, and never gives a key to two workers at once"
     }),
     fc.record({ kind: fc.constantFrom("take" as const, "succeed" as const, "fail" as const) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(command, { maxLength: 60 }), (commands) => {
       const keys = queue();
       const open: string[] = [];

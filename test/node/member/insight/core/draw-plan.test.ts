@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Prng } from "../../../../../node/base/prng.ts";
 import { planDraw, type SlotSize, TABLE_RECORDS } from "../../../../../node/member/insight/core/draw-plan.ts";
@@ -8,7 +8,7 @@ import { budget } from "../../../../support/random-budget.ts";
 const UNKNOWN = { tableKeys: 0, tableBytes: 0 };
 const sum = (figures: readonly number[]): number => figures.reduce((total, figure) => total + figure, 0);
 
-test("a sampling plan puts each non-empty slot into exactly one stratum, and bounds the reads, for up to 16,384 slots", () => {
+test("a sampling plan puts each non-empty slot into exactly one stratum, and bounds the reads, for up to 16,384 slots", async () => {
   const slotCount = fc.constantFrom(1, 7, 1024, 1025, 16_384);
   const property = fc.property(slotCount, fc.integer({ min: 1, max: 30 }), fc.nat(), (count, bits, seed) => {
     const prng = new Prng(seed);
@@ -31,7 +31,7 @@ test("a sampling plan puts each non-empty slot into exactly one stratum, and bou
     expect(sum(reads.map(({ count }) => count))).toBeLessThan(TABLE_RECORDS + MAX_SAMPLE_SLOTS + 1);
     expect(reads.every(({ count, offset }) => count <= 512 && offset > 0 && offset < 1)).toBe(true);
   });
-  fc.assert(property, { numRuns: budget(15) });
+  await fc.assert(property, { numRuns: budget(15) });
 });
 
 test("a node samples in proportion to its share of the table, and interleaves its slots by size", () => {

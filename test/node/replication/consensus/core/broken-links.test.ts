@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import type { GroupLink } from "../../../../../node/binlog/group-link.ts";
 import { findLastWhole } from "../../../../../node/replication/consensus/core/broken-links.ts";
@@ -26,9 +26,9 @@ it("an entry with the right index but another term does not satisfy a link", () 
   expect(findLastWhole([tail(0, [2], { 1: [1, 2, 1] }), tail(0, [3])])).toEqual([0, 1]);
 });
 
-it("findLastWhole keeps the longest prefix of the table's write history that is complete in the logs", () => {
+it("findLastWhole keeps the longest prefix of the table's write history that is complete in the logs", async () => {
   const anyHistory = fc.array(fc.nat(3), { maxLength: 40 });
-  fc.assert(
+  await fc.assert(
     fc.property(anyHistory, fc.array(fc.nat(12), { minLength: 4, maxLength: 4 }), (slots, survivors) => {
       const history = slots.map((slot, i) => ({
         slot,

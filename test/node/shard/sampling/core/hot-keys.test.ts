@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { DECAY_MS, HotKeys } from "../../../../../node/shard/sampling/core/hot-keys.ts";
 import { budget } from "../../../../support/random-budget.ts";
 
-test("HotKeys stays within its capacity, and each estimate is within its stated error", () => {
+test("HotKeys stays within its capacity, and each estimate is within its stated error", async () => {
   const name = fc.oneof(fc.nat(3), fc.nat(500)).map(String);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(name, { minLength: 200, maxLength: 600 }), (names) => {
       const hot = new HotKeys(0);
       for (const one of names) {

@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { bindingEntries } from "../../../../../operator/api/v1alpha1/table/binding.ts";
 
 const PLACE = { host: "demo.team.svc", port: 6379, tls: undefined };
 
-test("any password round-trips through the URI", () => {
-  fc.assert(
+test("any password round-trips through the URI", async () => {
+  await fc.assert(
     fc.property(fc.oneof(fc.string({ minLength: 1 }), fc.string({ minLength: 1, unit: "binary" })), (password) => {
       const { uri = "" } = bindingEntries({ ...PLACE, table: "orders", password });
       expect(uri).toMatch(/^redis:\/\/orders:[\w.~%-]+@demo\.team\.svc:6379$/);

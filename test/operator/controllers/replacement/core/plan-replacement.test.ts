@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { assert, expect, test } from "vitest";
 import { identify } from "../../../../../operator/controllers/cluster/core/identity.ts";
 import type { ClusterPlan } from "../../../../../operator/controllers/cluster/core/plan-cluster.ts";
@@ -47,9 +47,9 @@ function expectAtRest(world: VolumeWorld): void {
 }
 
 const worlds = fc.tuple(fc.integer({ min: 1, max: 4 }), fc.constantFrom<string[]>([], ["a", "b"]));
-const luck = fc.noShrink(fc.noBias(fc.infiniteStream(fc.nat(9))));
+const luck = fc.noShrink(fc.noBias(fc.iterator(fc.nat(9), { minLength: Number.POSITIVE_INFINITY })));
 
-test("even if random API writes are lost, each volume is replaced exactly once and the StatefulSets keep their annotations", () => {
+test("even if random API writes are lost, each volume is replaced exactly once and the StatefulSets keep their annotations", async () => {
   const property = fc.property(worlds, luck, (shape, dice) => {
     const world = new VolumeWorld(...shape);
     const stateOf = () => new Map([...world.sets].map(([name, { metadata }]) => [name, metadata.annotations]));
@@ -62,7 +62,7 @@ test("even if random API writes are lost, each volume is replaced exactly once a
     const [state, members] = [stateOf(), [...world.claims.keys()].sort()];
     world.nodeStorage = { ...request("new", "5Gi"), maxSize: "50Gi" };
     world.etcdStorage = request("new", "2Gi");
-    world.happens = () => dice.next().value < 7;
+    world.happens = () => (dice.next().value as number) < 7;
     for (let count = 0; count < 150; count++) world.step();
     expectAtRest(world);
     expect([world.replaced.toSorted(), [...world.claims.keys()].sort()]).toEqual([members, members]);
@@ -70,7 +70,7 @@ test("even if random API writes are lost, each volume is replaced exactly once a
     expect(shapesOf(world, "etcd")).toEqual(Array(3).fill("new 2Gi"));
     expect(stateOf()).toEqual(state);
   });
-  fc.assert(property, { numRuns: budget(5) });
+  await fc.assert(property, { numRuns: budget(5) });
 }, 120_000);
 
 const EDITS = {
@@ -86,12 +86,12 @@ const EDITS = {
   suspend: (world) => (world.spec = { ...world.spec, suspend: true }),
 } satisfies Record<string, (world: VolumeWorld) => unknown>;
 
-test("random spec edits during a volume replacement lose no data, and a final `replaceWith` request still completes", () => {
+test("random spec edits during a volume replacement lose no data, and a final `replaceWith` request still completes", async () => {
   const names = Object.keys(EDITS) as (keyof typeof EDITS)[];
   const edits = fc.array(fc.tuple(fc.nat(40), fc.constantFrom(...names)), { minLength: 1, maxLength: 5 });
   const property = fc.property(worlds, edits, luck, (shape, steps, dice) => {
     const world = new VolumeWorld(...shape);
-    world.happens = () => dice.next().value < 8;
+    world.happens = () => (dice.next().value as number) < 8;
     EDITS.otherClass(world);
     for (const [length, name] of steps) {
       for (let count = 0; count < length; count++) world.step();
@@ -107,7 +107,7 @@ test("random spec edits during a volume replacement lose no data, and a final `r
     expectAtRest(world);
     expect(shapesOf(world, "nodes")).toEqual(Array(world.nodeCount).fill("last 4Gi"));
   });
-  fc.assert(property, { numRuns: budget(15), endOnFailure: true });
+  await fc.assert(property, { numRuns: budget(15), endOnFailure: true });
 }, 240_000);
 
 test.each([

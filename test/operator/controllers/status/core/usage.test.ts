@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { NodeReply, TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import {
@@ -28,8 +28,8 @@ test.each([
   expect(roundUsage(exact)).toBe(reported);
 });
 
-test("rounded usage is within a twentieth of the exact value, and rounding is idempotent", () => {
-  fc.assert(
+test("rounded usage is within a twentieth of the exact value, and rounding is idempotent", async () => {
+  await fc.assert(
     fc.property(fc.maxSafeNat(), (exact) => {
       const reported = roundUsage(exact);
       expect(Math.abs(reported - exact)).toBeLessThanOrEqual(exact / 20);
@@ -73,12 +73,12 @@ test("the byte count in the status changes at most every 20 seconds, like the ke
   expect(reported(0.5, 200)).toEqual({ keys: 200, bytes: 9000 });
 });
 
-test("under any load, reported usage changes at most every 20 seconds, except when it rises from zero", () => {
+test("under any load, reported usage changes at most every 20 seconds, except when it rises from zero", async () => {
   const load = fc.array(fc.tuple(fc.nat(MINUTE / 10), fc.oneof(fc.constant(0), fc.nat(1_000_000))), {
     minLength: 50,
     maxLength: 200,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(load, (steps) => {
       let nowMs = NOW_MS;
       let known: Usage<{ keys: number }> | undefined;

@@ -1,6 +1,6 @@
 /** Simulates years of a cluster's internal TLS certificates. At every moment, each process must trust all the others. */
 
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { CertificateRole } from "../../../../../operator/resources/child-names.ts";
 import { CertificateWorld } from "../../../../support/operator/certificate-world.ts";
@@ -75,8 +75,8 @@ function live(
   return world;
 }
 
-test("certificates stay trusted over twenty simulated years of operator outages and crashes", () => {
-  fc.assert(
+test("certificates stay trusted over twenty simulated years of operator outages and crashes", async () => {
+  await fc.assert(
     fc.property(habits, (each) => {
       const { taken } = live(each, 20, () => {});
       for (const step of ["stage", "switch", "drop"]) expect(taken.get(step)).toBeGreaterThanOrEqual(2);
@@ -88,8 +88,8 @@ test("certificates stay trusted over twenty simulated years of operator outages 
   );
 });
 
-test("certificates stay trusted even if the CA's Secret is occasionally lost", () => {
-  fc.assert(
+test("certificates stay trusted even if the CA's Secret is occasionally lost", async () => {
+  await fc.assert(
     fc.property(habits, (each) => {
       // A certificate may expire as soon as 30 days after the CA is lost.
       // So shorten the operator's outages and etcd's restart delays to stay below that.

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { present } from "../../../../../node/base/assert.ts";
 import type { NodeReply } from "../../../../../node/meta/api/manager-api.ts";
@@ -221,10 +221,10 @@ test("a maxSize below size is refused", () => {
   expect(faults({ maxSize: "20GB" })).toHaveLength(1);
 });
 
-test("under random delays, a volume grows by at least half per step until maxSize, and no two expansions overlap", () => {
+test("under random delays, a volume grows by at least half per step until maxSize, and no two expansions overlap", async () => {
   const actions = fc.array(fc.constantFrom("operator", "provider", "node"), { maxLength: 60, size: "max" });
   const start = fc.integer({ min: 100, max: 20_000 });
-  fc.assert(
+  await fc.assert(
     fc.property(start, fc.integer({ min: 101, max: 900 }), actions, (startMi, percent, chosen) => {
       const storage = { size: `${startMi}Mi`, maxSize: `${Math.ceil((startMi * percent) / 100)}Mi` };
       const { size, maxSize } = storage;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { DiskHistory, type DiskSample } from "../../../../../operator/manager/capacity/core/disk-history.ts";
 import { Trend } from "../../../../../operator/manager/capacity/core/trend.ts";
@@ -134,13 +134,13 @@ test("the disk forecast persists between the runs of a batch job that writes eve
   expect(forecasts.slice(HOUR / STEP)).not.toContain(undefined);
 });
 
-test("periodic spikes and a single jump in disk usage do not double the estimated growth rate", () => {
+test("periodic spikes and a single jump in disk usage do not double the estimated growth rate", async () => {
   const story = fc.record({
     bytesPerDay: fc.integer({ min: GB, max: 10 * GB }),
     jump: fc.record({ at: fc.nat(6 * HOUR), bytes: fc.integer({ min: -20 * GB, max: 20 * GB }) }),
     peak: fc.record({ every: fc.integer({ min: 120, max: 600 }), bytes: fc.nat(5 * GB) }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(story, ({ bytesPerDay, jump, peak }) => {
       const peaks: Curve = (second) => (second % peak.every < peak.every / 2 ? peak.bytes : 0);
       const extra: Curve = (second) => peaks(second) + ramp(jump.at, 1, jump.bytes)(second);

@@ -1,5 +1,5 @@
 import { isUtf8 } from "node:buffer";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { findKeyBetween } from "../../../../../operator/manager/insight/core/key-between.ts";
 import { budget } from "../../../../support/random-budget.ts";
@@ -25,7 +25,7 @@ test.each([
   expect(findKeyBetween(lower, upper)).toBe(between);
 });
 
-test("findKeyBetween returns a shortest valid split key between its bounds whenever one exists", () => {
+test("findKeyBetween returns a shortest valid split key between its bounds whenever one exists", async () => {
   const text = fc.array(character, { minLength: 1, maxLength: 3 }).map((parts) => parts.join(""));
   const property = fc.property(head, fc.tuple(tail, tail), text, (prefix, tails, other) => {
     const [lower = "", upper = ""] = tails.map((one) => prefix + one).sort();
@@ -37,5 +37,5 @@ test("findKeyBetween returns a shortest valid split key between its bounds whene
     for (const witness of [prefix + other, lower + other, upper].filter(fits))
       expect(found && lengthOf(found)).toBeLessThanOrEqual(lengthOf(witness));
   });
-  fc.assert(property, { numRuns: budget(2000) });
+  await fc.assert(property, { numRuns: budget(2000) });
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { SlotSample } from "../../../../../node/meta/api/insight-relay.ts";
 import { type Measure, proposalReplySchema } from "../../../../../node/meta/api/ranges-api.ts";
@@ -39,7 +39,7 @@ function divide(drawn: Drawn, splitKeys: readonly string[]): Drawn[] {
   return ranges.all.map(({ slot }) => bySlot.get(slot) ?? []);
 }
 
-test("for random key samples, a split proposal has valid split keys, no empty range, and the correct share for each range", () => {
+test("for random key samples, a split proposal has valid split keys, no empty range, and the correct share for each range", async () => {
   const piece = fc.constantFrom("a", "b", ":", "/", "\0", "\xc3\xa9", "\xc3", "\xff", "\xed\xa0\x80", "p".repeat(127));
   const key = fc.array(piece, { maxLength: 5 }).map((pieces) => pieces.join("").slice(0, 256));
   const size = fc.oneof(fc.integer({ min: 1, max: 100 }), fc.constant(1e9));
@@ -58,10 +58,10 @@ test("for random key samples, a split proposal has valid split keys, no empty ra
       expect(shares[index]?.bytes).toBeCloseTo(bytesOf(own) / bytesOf(drawn), 2);
     }
   });
-  fc.assert(property, { numRuns: budget(200) });
+  await fc.assert(property, { numRuns: budget(200) });
 });
 
-test("proposed ranges have similar sizes, and keys with the same `user:<id>:` prefix stay in one range", () => {
+test("proposed ranges have similar sizes, and keys with the same `user:<id>:` prefix stay in one range", async () => {
   const users = fc.uniqueArray(fc.tuple(fc.nat(9999), fc.integer({ min: 1, max: 5 })), {
     minLength: 300,
     maxLength: 400,
@@ -77,7 +77,7 @@ test("proposed ranges have similar sizes, and keys with the same `user:<id>:` pr
     const usersOf = (keys: Drawn) => new Set(keys.map(([key]) => key.split(":")[1])).size;
     expect(ranges.reduce((sum, keys) => sum + usersOf(keys), 0)).toBe(ids.length);
   });
-  fc.assert(property, { numRuns: budget(10) });
+  await fc.assert(property, { numRuns: budget(10) });
 });
 
 test("proposed split keys are short, and keys with a common prefix are split up if they do not fit into one range", () => {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import type { UnevenKind } from "../../../../../node/meta/api/ranges-api.ts";
 import {
@@ -36,7 +36,7 @@ test.each<[string, UnevenKind, number[], number | undefined]>([
   },
 );
 
-test("RangeTooHot is raised only after RAISE_AFTER_MS above the threshold, and cleared only after CLEAR_AFTER_MS below it", () => {
+test("RangeTooHot is raised only after RAISE_AFTER_MS above the threshold, and cleared only after CLEAR_AFTER_MS below it", async () => {
   const figures = fc.array(fc.constantFrom(0, 100, 260, 499, 500, 2000), { minLength: 3, maxLength: 3 });
   const phases = fc.array(fc.tuple(figures, fc.constantFrom(1, 3, 8, 125)), { maxLength: 10 });
   const { start, end } = UNEVEN_LIMITS.RangeTooHot;
@@ -59,5 +59,5 @@ test("RangeTooHot is raised only after RAISE_AFTER_MS above the threshold, and c
       }
     }
   });
-  fc.assert(property, { numRuns: budget(100) });
+  await fc.assert(property, { numRuns: budget(100) });
 });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { present } from "../../../../../node/base/assert.ts";
 import { randomHex } from "../../../../../node/base/auth/mac.ts";
@@ -193,7 +193,7 @@ describe("the size limits of users", () => {
   });
 });
 
-test("after random user changes, a table's users match a reference model and survive a metadata rebuild from the nodes", () => {
+test("after random user changes, a table's users match a reference model and survive a metadata rebuild from the nodes", async () => {
   const names = fc.subarray(["a", "b", "c", "d"]);
   const step = fc.oneof(
     fc.record({ kind: fc.constantFrom("put", "delete"), names }),
@@ -241,5 +241,5 @@ test("after random user changes, a table's users match a reference model and sur
     metadata.put("t", { quota, users });
     expect(metadata.users()).toEqual(before);
   };
-  fc.assert(fc.property(fc.array(step, { maxLength: 20 }), check), { numRuns: budget(60) });
+  await fc.assert(fc.property(fc.array(step, { maxLength: 20 }), check), { numRuns: budget(60) });
 });
