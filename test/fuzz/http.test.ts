@@ -54,11 +54,11 @@ function call(method: string, path: string, body?: string) {
   return caller.call({ baseUrl: manager.url, method, path, body, timeoutMs: 10_000 });
 }
 
-/** Lists the metadata keys with their revisions. Omits the election and manager registration keys, which change by themselves. */
+/** Lists the metadata keys with their revisions. Omits the keys of the election, the managers and the events, which change by themselves. */
 async function stored(): Promise<readonly string[]> {
   const { entries } = await store.list("/pika/test/demo/");
   return entries
-    .filter(({ key }) => !/\/(leader|managers)(\/|$)/.test(key))
+    .filter(({ key }) => !/\/(leader|managers|events)(\/|$)/.test(key))
     .map(({ key, modifiedRevision }) => `${key} ${modifiedRevision}`);
 }
 

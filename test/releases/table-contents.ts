@@ -101,7 +101,11 @@ async function readValue(redis: Redis, key: Buffer, type: string): Promise<KeyCo
   if (type === "stream") return await readStream(redis, key);
   if (type === "MBbloom--") return await readFilter(redis, key);
   const [[command = "", ...rest] = []] = READERS[type] ?? [];
-  return textOf(await redis.callBuffer(command, [key, ...rest]));
+  const reply = await redis.callBuffer(command, [key, ...rest]);
+  if (type !== "zset") return textOf(reply);
+  // The stored contents have each member and its score as one text, whether or not ioredis flattens the pairs.
+  const parts = (reply as unknown[]).flat();
+  return textOf(Array.from({ length: parts.length / 2 }, (_, i) => parts.slice(2 * i, 2 * i + 2)));
 }
 
 /** Describes a Bloom filter, whose items cannot be listed. Returns BF.INFO, and a 0 or 1 for each of FILTER_PROBES. */
