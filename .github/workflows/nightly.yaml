@@ -42,7 +42,16 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/test-tools
       - if: matrix.group == 'apps' || matrix.group == 'programs'
-        run: apt-get install -qy --no-install-recommends default-jdk-headless maven
+        uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - if: matrix.group == 'apps' || matrix.group == 'programs'
+        env:
+          MAVEN: 3.10.3
+        run: |
+          curl -fsSL "https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/$MAVEN/apache-maven-$MAVEN-bin.tar.gz" | tar -xz -C /opt
+          echo "/opt/apache-maven-$MAVEN/bin" >> "$GITHUB_PATH"
       - if: matrix.group == 'apps'
         uses: dtolnay/rust-toolchain@stable
       - run: make test-tools
