@@ -1,8 +1,4 @@
-import java.io.BufferedReader;
-import java.io.InputStreamReader;
-import java.net.URI;
-import java.util.Objects;
-import java.util.concurrent.Callable;
+import module java.base;
 
 /** Code that the Java applications share: the runner's protocol, and waiting with a deadline. */
 final class Halves {
@@ -29,7 +25,7 @@ final class Halves {
    */
   static void writeThroughKill(Runnable write, Callable<Long> count) throws Exception {
     var input = new BufferedReader(new InputStreamReader(System.in));
-    System.out.println("half done");
+    IO.println("half done");
     input.readLine();
     String outcome = "ok";
     try {
@@ -37,7 +33,7 @@ final class Halves {
     } catch (RuntimeException error) {
       outcome = "failed: " + Objects.requireNonNullElse(error.getCause(), error).getMessage();
     }
-    System.out.println("write " + outcome);
+    IO.println("write " + outcome);
     input.readLine();
     until("a connection", () -> succeeds(count));
     if (!outcome.equals("ok")) {
@@ -52,7 +48,7 @@ final class Halves {
       call.call();
       return true;
     } catch (RuntimeException error) {
-      System.out.println("not yet: " + error.getMessage());
+      IO.println("not yet: " + error.getMessage());
       return false;
     }
   }

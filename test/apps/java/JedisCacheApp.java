@@ -1,4 +1,4 @@
-import java.net.URI;
+import module java.base;
 import redis.clients.jedis.*;
 import redis.clients.jedis.csc.CacheConfig;
 
@@ -24,7 +24,7 @@ public class JedisCacheApp {
     }
   }
 
-  public static void main(String[] args) throws Exception {
+  static void main() throws Exception {
     Halves.exitOnFailure();
     var cached = builder().cacheConfig(CacheConfig.builder().build()).build();
     var other = builder().build();

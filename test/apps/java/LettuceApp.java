@@ -1,10 +1,8 @@
+import module java.base;
 import io.lettuce.core.*;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.api.sync.RedisCommands;
 import io.lettuce.core.pubsub.RedisPubSubAdapter;
-import java.util.*;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.stream.Collectors;
 
 /** A shop on Lettuce: a cache, a pipeline, a transaction, a function, a stream, a blocking pop, pub/sub and a scan. */
 public class LettuceApp {
@@ -49,7 +47,7 @@ public class LettuceApp {
     Halves.expect(popped.get(), KeyValue.just("java:mail", "" + half));
   }
 
-  public static void main(String[] args) throws Exception {
+  static void main() throws Exception {
     Halves.exitOnFailure();
     var client = RedisClient.create(Halves.URL);
     var first = client.connect();

@@ -1,7 +1,4 @@
-import java.net.URI;
-import java.time.Duration;
-import java.util.*;
-import java.util.concurrent.*;
+import module java.base;
 import org.redisson.Redisson;
 import org.redisson.api.*;
 import org.redisson.client.codec.StringCodec;
@@ -33,7 +30,7 @@ public class RedissonApp {
     Halves.expect(taken.get(), "mail " + half);
   }
 
-  public static void main(String[] args) throws Exception {
+  static void main() throws Exception {
     Halves.exitOnFailure();
     var client = connect();
     var other = connect();

@@ -1,10 +1,7 @@
+import module java.base;
 import io.lettuce.core.ReadFrom;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.masterreplica.MasterReplica;
-import java.time.Duration;
-import java.util.*;
-import java.util.concurrent.Callable;
-import java.util.stream.Collectors;
 import org.redisson.Redisson;
 import org.redisson.api.RList;
 import org.redisson.client.codec.StringCodec;
@@ -26,7 +23,7 @@ public class SentinelApps {
 
   /** Jedis leaves a dead master only when a Sentinel publishes `+switch-master`. */
   public static class OnJedis {
-    public static void main(String[] args) throws Exception {
+    static void main() throws Exception {
       Halves.exitOnFailure();
       var login = DefaultJedisClientConfig.builder().user(NAME).password(PASSWORD).socketTimeoutMillis(10_000).build();
       var sentinels = PORTS.stream().map(port -> new HostAndPort("127.0.0.1", port)).collect(Collectors.toSet());
@@ -39,7 +36,7 @@ public class SentinelApps {
 
   /** Lettuce in its master/replica mode, which learns of a failover through `PSUBSCRIBE *`. */
   public static class OnLettuce {
-    public static void main(String[] args) throws Exception {
+    static void main() throws Exception {
       Halves.exitOnFailure();
       var uri = RedisURI.builder().withSentinelMasterId(NAME).withAuthentication(NAME, PASSWORD).withTimeout(Duration.ofSeconds(10));
       for (int port : PORTS) uri.withSentinel(RedisURI.Builder.redis("127.0.0.1", port).withAuthentication(NAME, PASSWORD).build());
@@ -53,7 +50,7 @@ public class SentinelApps {
 
   /** Redisson polls the Sentinels every second, reads from replicas, and waits for the replicas whenever it takes a lock. */
   public static class OnRedisson {
-    public static void main(String[] args) throws Exception {
+    static void main() throws Exception {
       Halves.exitOnFailure();
       var config = new Config().setCodec(StringCodec.INSTANCE).setUsername(NAME).setPassword(PASSWORD);
       var servers = config.useSentinelServers().setMasterName(NAME).setSentinelUsername(NAME).setSentinelPassword(PASSWORD);

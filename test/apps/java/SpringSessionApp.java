@@ -1,6 +1,4 @@
-import java.time.Duration;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
+import module java.base;
 import org.springframework.context.annotation.*;
 import org.springframework.context.event.EventListener;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
@@ -67,7 +65,7 @@ public class SpringSessionApp {
     other.awaitEvent("SessionExpiredEvent", brief);
   }
 
-  public static void main(String[] args) throws Exception {
+  static void main() throws Exception {
     Halves.exitOnFailure();
     Server one = Server.start();
     Server other = Server.start();
