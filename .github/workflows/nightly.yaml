@@ -54,6 +54,11 @@ jobs:
           echo "/opt/apache-maven-$MAVEN/bin" >> "$GITHUB_PATH"
       - if: matrix.group == 'apps'
         uses: dtolnay/rust-toolchain@stable
+      - if: matrix.group == 'apps'
+        run: |
+          version=$(cat test/module-suites/python/.python-version)
+          micromamba create -qy -p /opt/module-suites -c conda-forge "python=$version"
+          ln -s "/opt/module-suites/bin/python$version" /usr/local/bin/
       - run: make test-tools
       - run: make nightly PARTS="$PARTS"
       - if: failure()

@@ -19,6 +19,11 @@ interface Toolchain extends Recipe {
   readonly launcher: readonly string[];
 }
 
+/** The step that installs requirements.txt into a new venv of this interpreter. */
+export function venvStepOf(python: string): Recipe["steps"][number] {
+  return [/requirements/, `${python} -m venv --clear venv && venv/bin/pip install -q --no-compile -r requirements.txt`];
+}
+
 export const TOOLCHAINS = {
   javascript: {
     needs: ["npm", "command -v npm"],
@@ -27,9 +32,7 @@ export const TOOLCHAINS = {
   },
   python: {
     needs: PYTHON,
-    steps: [
-      [/requirements/, "python3 -m venv --clear venv && venv/bin/pip install -q --no-compile -r requirements.txt"],
-    ],
+    steps: [venvStepOf("python3")],
     launcher: ["venv/bin/python", "-u"],
   },
   ruby: {
@@ -78,7 +81,7 @@ export function installFolder(
   { source, folder }: { readonly source: string; readonly folder: string },
   say: (text: string) => void,
 ): void {
-  if (!isMet(needs)) throw new Error(`it needs ${needs[0]}`);
+  if (!isMet(needs, source)) throw new Error(`it needs ${needs[0]}`);
   cpSync(source, folder, { recursive: true });
   const paths = readdirSync(source, { recursive: true, encoding: "utf8" })
     .filter((path) => statSync(join(source, path)).isFile())

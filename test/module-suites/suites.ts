@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { installFolder, type Recipe, TOOLCHAINS } from "../apps/languages.ts";
+import { installFolder, type Recipe, TOOLCHAINS, venvStepOf } from "../apps/languages.ts";
 import { cacheFolder } from "../support/conda.ts";
 import { type Expectation, type Outcome, REDIS_OM, REDIS_PY } from "./expectations.ts";
 
@@ -31,8 +31,14 @@ const UNPACK_REDIS_PY = [
   "tar xzf redis-*.tar.gz -C redis-py --strip-components 1",
 ].join(" && ");
 
+/** redis-om depends on redisvl, whose recent releases refuse Python 3.15. */
+const PYTHON = `python${readFileSync(join(import.meta.dirname, "python/.python-version"), "utf8").trim()}`;
+
 const RECIPES = {
-  python: { ...TOOLCHAINS.python, steps: [...TOOLCHAINS.python.steps, [/requirements/, UNPACK_REDIS_PY]] },
+  python: {
+    needs: [`${PYTHON} with venv`, `${PYTHON} -c 'import ensurepip'`],
+    steps: [venvStepOf(PYTHON), [/requirements/, UNPACK_REDIS_PY]],
+  },
   javascript: TOOLCHAINS.javascript,
 } satisfies Record<string, Recipe>;
 

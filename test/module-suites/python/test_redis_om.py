@@ -1,7 +1,6 @@
 """Checks that redis-om can save and fetch models. Its queries fail, because they need FT.SEARCH."""
 
 import datetime
-from typing import Optional
 
 import pytest
 from redis_om import EmbeddedJsonModel, Field, HashModel, JsonModel, NotFoundError, get_redis_connection
@@ -9,7 +8,7 @@ from redis_om import EmbeddedJsonModel, Field, HashModel, JsonModel, NotFoundErr
 
 class Address(EmbeddedJsonModel):
     city: str
-    floor: Optional[int] = None
+    floor: int | None = None
 
 
 class Customer(JsonModel, index=True):

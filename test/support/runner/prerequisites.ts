@@ -10,8 +10,9 @@ export function probeVersion(command: string, oldest: string): string {
   return `printf '%s\\n' ${oldest} "$(${command} | grep -oE '[0-9]+(\\.[0-9]+)*' | head -n 1)" | sort -CV`;
 }
 
-export function isMet([, probe]: Prerequisite): boolean {
-  return spawnSync(probe, { shell: true, stdio: "ignore" }).status === 0;
+/** @param cwd the folder to probe in, whose files may select a version, as `.python-version` does. */
+export function isMet([, probe]: Prerequisite, cwd?: string): boolean {
+  return spawnSync(probe, { shell: true, cwd, stdio: "ignore" }).status === 0;
 }
 
 export const GCC: Prerequisite = ["GCC 16 or later", probeVersion("gcc -dumpversion", "16")];
