@@ -91,6 +91,25 @@ describe.runIf(hasCluster("the first connection"))("from a minimal manifest to a
     expect(printed).toBe("world orders SSLConnection\n");
   });
 
+  test("Sentinel and cluster clients verify the names that the nodes announce", async () => {
+    const connect = (client: string) => {
+      const script = `const { Redis, Cluster } = require("/work/node_modules/ioredis");
+        const read = (key) => require("node:fs").readFileSync("/redis/" + key, "utf8");
+        const [tls, address] = [{ ca: read("ca.crt") }, { host: read("host"), port: Number(read("port")) }];
+        const login = { username: read("username"), password: read("password"), tls };
+        const redis = ${client};
+        redis.on("error", (error) => { throw error; }).get("hello").then((reply) => { console.log(reply); process.exit(); });`;
+      return exec("ioredis", PROGRAM_LAYOUT.node, "-e", script);
+    };
+    const byName = "dnsLookup: (host, found) => found(null, host)";
+    expect(await connect(`new Cluster([address], { redisOptions: login, ${byName} })`)).toBe("world\n");
+    await stage.kubectl(["patch", "pikatable/orders", "--type=merge", "-p", '{"spec":{"clientRouting":"Standalone"}}']);
+    await new StageNamespace(stage, "default").ready("demo", ["orders"]);
+    const sentinels = "sentinels: [address], sentinelUsername: login.username, sentinelPassword: login.password";
+    const secure = "sentinelTLS: tls, enableTLSForSentinelMode: true";
+    expect(await connect(`new Redis({ name: "orders", ${sentinels}, ${secure}, ...login })`)).toBe("world\n");
+  });
+
   test("the README's last step connects with one command", async () => {
     const [, words = ""] = /^kubectl (pika cli .*)$/m.exec(readFileSync(join(ROOT, "README.md"), "utf8")) ?? [];
     expect(await shell.start(words.split(" "), "").ended).toMatchObject({ code: 0, stdout: "OK\n" });
