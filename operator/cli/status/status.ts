@@ -118,7 +118,9 @@ function readinessOf({ isSettling, isReady, findings }: StatusReply): string {
   return isReady ? "ready" : "not ready";
 }
 
-function printNodes(nodes: readonly NodeReply[], output: Output): void {
+/** Prints the nodes. A retired node is listed only while slots still refer to it, because the managers remember it for ever. */
+function printNodes(all: readonly NodeReply[], output: Output): void {
+  const nodes = all.filter(({ state, replicas }) => state !== "retired" || replicas > 0);
   const hasMachines = nodes.some(({ machine }) => machine !== undefined);
   const columns = ["NODE", "CLIENTS", "ZONE", "STATE", "LEADS", "REPLICAS", "OPS/S", "MEMORY", "DISK", "ENGINE"];
   output.table(

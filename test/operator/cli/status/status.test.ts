@@ -132,9 +132,15 @@ test("status shows moves and their blockers", async () => {
   expect(lines.find(([name]) => name === "t")).toContain("gathering");
 });
 
+test("status hides a node that is retired and empty, except in JSON", async () => {
+  const source = sourceOf({}, { name: "former", state: "retired", replicas: 0 }, {});
+  expect(await printText(source)).not.toContain("former");
+  expect(await printText(source, { isJson: true })).toContain('"name": "former"');
+});
+
 test("status shows no load for a retired node", async () => {
   const load = { opsPerSecond: 5, connectedClients: 1, memoryBytes: 9, diskBytes: 9, tables: [] };
-  const lines = await print({}, { state: "retired", isRelieved: true, load }, {});
+  const lines = await print({}, { state: "retired", replicas: 2, isRelieved: true, load }, {});
   expect(lines.find(([name]) => name === "n")?.join(" ")).toMatch(/ retired \d+ \d+ - - - -$/);
 });
 
