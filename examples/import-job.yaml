@@ -1,6 +1,6 @@
 # Follows a live Redis into the table orders of the cluster main, until you finish the import. See docs/operations/migrate.md.
 # Change the image and the two URLs, and use a namespace that may connect to both ends.
-# The table's connection Secret has the target's password and ca.crt.
+# The table's connection Secret has the target's host, password and ca.crt.
 #   kubectl create secret generic import-source -n shop --from-file=password=redis-password.txt
 #   kubectl create secret generic import-target -n shop --from-file=password=orders-password.txt --from-file=ca.crt
 #   kubectl apply -n shop -f examples/import-job.yaml
@@ -53,7 +53,7 @@ spec:
             - import
             - --follow
             - redis://old-redis:6379
-            - rediss://orders@main.production.svc:6379
+            - rediss://orders@main.production.svc.cluster.local:6379
             - --source-password-file=/secrets/source/password
             - --target-password-file=/secrets/target/password
             - --target-ca-file=/secrets/target/ca.crt

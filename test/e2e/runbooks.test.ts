@@ -75,7 +75,7 @@ afterAll(() => cluster.remove());
 test("the commands in migrate.md move a Redis into a table, and back again", async () => {
   const redis = await startRedis("--requirepass", PASSWORD);
   const old = cluster.client(0, { port: redis.port, password: PASSWORD });
-  const names = { "old-redis:6379": `127.0.0.1:${redis.port}`, "main.production.svc:6379": address() };
+  const names = { "old-redis:6379": `127.0.0.1:${redis.port}`, "main.production.svc.cluster.local:6379": address() };
   const migrate = async (words: string, finish: string, change: () => Promise<unknown>) => {
     const running = paste(withoutTls(readBlock("migrate.md", words, names)));
     await Promise.race([waitFor(() => running.stdout().includes("in sync"), LONG), running.ended]);
@@ -149,7 +149,9 @@ test("promoting a delayed standby refuses a wrong time or backup, and counts or 
 test("the commands in migrate.md copy a live table into a new table", async () => {
   const manifest = writeManifest("", tableText("orders-2", "passwordSecretRef: {name: s, key: k}"));
   expect(await cluster.apply(manifest, ["--wait"])).toMatchObject({ code: 0 });
-  const block = withoutTls(readBlock("migrate.md", "orders-2@", { "main.production.svc:6379": address() }));
+  const block = withoutTls(
+    readBlock("migrate.md", "orders-2@", { "main.production.svc.cluster.local:6379": address() }),
+  );
   const running = paste(`mkdir shape && cd shape\n${block}`);
   await Promise.race([waitFor(() => running.stdout().includes("in sync"), LONG), running.ended]);
   await connect().set("late", "3");

@@ -10,7 +10,7 @@ import { expect, test } from "vitest";
 import { parseAllDocuments } from "yaml";
 import { addImport, type FollowOptions } from "../../operator/cli/import-verb.ts";
 import { Output } from "../../operator/cli/output.ts";
-import { clusterHosts } from "../../operator/resources/certificates.ts";
+import { clientHosts } from "../../operator/resources/certificates.ts";
 import { VirtualClock } from "../support/clocks/virtual-clock.ts";
 
 interface Container {
@@ -50,9 +50,9 @@ test("the import Job runs --follow with the passwords from its Secrets, and keep
   });
   await expect.poll(() => followed).toMatchObject([{ source: inVolume("source"), target: inVolume("target") }]);
   const { url, caFile } = (followed[0]?.target ?? {}) as { url?: string; caFile?: string };
-  expect(clusterHosts({ name: "main", namespace: "production", clusterDomain: "" })).toContain(
-    new URL(url ?? "").hostname,
-  );
+  // A user's own certificate may have only the Service's full name.
+  const [fullName] = clientHosts({ name: "main", namespace: "production", clusterDomain: "cluster.local" });
+  expect(new URL(url ?? "").hostname).toBe(fullName);
   expect([url?.split(":")[0], caFile]).toEqual(["rediss", "/secrets/target/ca.crt"]);
   expect(container.volumeMounts).toContainEqual({ name: "state", mountPath: container.workingDir });
   const persistentVolumeClaim = { claimName: claim.metadata.name };
