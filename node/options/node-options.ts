@@ -261,8 +261,9 @@ export const nodeOptions = {
     kind: "count",
     default: 300,
     min: 0,
-    max: 2 ** 31,
-    help: "idle seconds after which a client connection gets TCP keepalive probes; 0: none; the operator sets 60",
+    // Linux refuses a longer delay.
+    max: 32_767,
+    help: "idle seconds after which a client connection gets three TCP keepalive probes, a third of that time apart; 0: none; the operator sets 60",
     ...live("tcp-keepalive"),
   },
   slowlogMicros: {

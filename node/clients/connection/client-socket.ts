@@ -50,7 +50,15 @@ export interface ClientSocket {
   end(onEnded?: () => void): void;
   destroySoon(): void;
   destroy(): void;
-  setKeepAlive(isOn: true, delayMs: number): void;
+  setKeepAlive(options: KeepAlive): void;
+}
+
+/** The settings of TCP keepalive. Times are in ms. */
+export type KeepAlive = ReturnType<typeof keepAliveAfter>;
+
+/** Probes as Redis does, so that an outage must last for about the delay to end a connection. Node's default gives up after 10 s. */
+export function keepAliveAfter(delayMs: number) {
+  return { enable: true, initialDelay: delayMs, interval: Math.max(1000, delayMs / 3), count: 3 } as const;
 }
 
 /** Output up to this size is passed to `write` as a latin1 string, which is cheaper than copying it into a new Buffer. */

@@ -19,7 +19,7 @@ import type { TableView } from "../../calls/tables.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { Statistics } from "../admin/statistics.ts";
 import { ClientSession, type SessionServices } from "../state/session.ts";
-import type { ClientSocket, SocketHost } from "./client-socket.ts";
+import { type ClientSocket, keepAliveAfter, type SocketHost } from "./client-socket.ts";
 import type { ClientTls } from "./client-tls.ts";
 import { Connection, type ConnectionDeps } from "./connection.ts";
 import { ExternalPort } from "./external-port.ts";
@@ -289,7 +289,7 @@ export class Listener implements Service {
    */
   #open(socket: ClientSocket, table?: TableView): void {
     const { clients, settings, services } = this.#deps;
-    if (settings.keepAliveMs > 0) socket.setKeepAlive(true, settings.keepAliveMs);
+    if (settings.keepAliveMs > 0) socket.setKeepAlive(keepAliveAfter(settings.keepAliveMs));
     const session = new ClientSession(clients.nextId(), services, !isLoopback(socket.remoteAddress));
     session.isExternal = this.#external.has(socket);
     const connection = new Connection(socket, session, { ...this.#deps.connection, onClosed: this.#forget });

@@ -5,7 +5,7 @@
  */
 
 import type { Socket } from "node:net";
-import { SHORT_WRITE_BYTES, writeShort } from "../connection/client-socket.ts";
+import { keepAliveAfter, SHORT_WRITE_BYTES, writeShort } from "../connection/client-socket.ts";
 import type { Channel } from "./channel.ts";
 import { INPUT_WINDOW_BYTES, ORDER, type OrderMessage, RECORD_BYTES, REPORT, type ReportMessage } from "./protocol.ts";
 import type { ReadSweeper } from "./read-sweeper.ts";
@@ -65,7 +65,7 @@ export class OwnedSocket {
     else if (kind === ORDER.credit) {
       this.#creditBytes += buf.readUInt32LE(start);
       this.#readOn();
-    } else if (kind === ORDER.keepAlive) socket.setKeepAlive(true, 1000 * buf.readUInt32LE(start));
+    } else if (kind === ORDER.keepAlive) socket.setKeepAlive(keepAliveAfter(1000 * buf.readUInt32LE(start)));
     else if (kind === ORDER.end) socket.end(() => this.#confirmEnd());
     else if (kind === ORDER.destroySoon) this.destroySoon();
     else if (kind === ORDER.destroy) this.destroy();

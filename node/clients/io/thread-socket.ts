@@ -14,7 +14,7 @@ import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { copyRange } from "../../base/bytes/bytes.ts";
 import { copyToPool } from "../../base/network/pooled-socket.ts";
-import { type ClientSocket, SHORT_WRITE_BYTES } from "../connection/client-socket.ts";
+import { type ClientSocket, type KeepAlive, SHORT_WRITE_BYTES } from "../connection/client-socket.ts";
 import type { Channel } from "./channel.ts";
 import { INPUT_WINDOW_BYTES, ORDER, type OrderMessage, RECORD_BYTES, REPORT, type ReportMessage } from "./protocol.ts";
 import { NO_ROOM, type RingRecord } from "./ring.ts";
@@ -156,8 +156,8 @@ export class ThreadSocket extends EventEmitter implements ClientSocket {
     this.noteClosed();
   }
 
-  setKeepAlive(_isOn: true, delayMs: number): void {
-    this.#channel.sendCount(ORDER.keepAlive, this.#id, Math.floor(delayMs / 1000));
+  setKeepAlive({ initialDelay }: KeepAlive): void {
+    this.#channel.sendCount(ORDER.keepAlive, this.#id, Math.floor(initialDelay / 1000));
   }
 
   /** Drops all buffers and emits `close`. Called when the socket has closed or its I/O thread has exited. */
