@@ -179,6 +179,7 @@ class PikaNode implements RunningNode {
 
   async stop(): Promise<void> {
     this.#wait.reopen();
+    this.#http?.set("isStopping", true);
     this.#http?.set("isReady", false);
     const parts = this.#parts;
     this.#parts = [];

@@ -41,7 +41,7 @@ export const REPETITIONS: readonly string[] = [
 const PROJECTS = {
   long: matches(
     ...REPETITIONS,
-    "test/{sweep,stops,prometheus,image,flux,cloud,object-stores}/**",
+    "test/{sweep,stops,prometheus,image,flux,cloud,object-stores,load-balancers}/**",
     "test/{migration/migration,programs/logins,standby/standby}.test.ts",
     "test/releases/archived-upgrade.test.ts",
     "test/packaging/{installed-from-git,whole-release}.test.ts",

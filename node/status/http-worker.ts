@@ -106,6 +106,13 @@ async function unready(): Promise<string[]> {
   return reason === "" ? [] : [reason];
 }
 
+async function unserved(): Promise<string[] | "draining"> {
+  if (signs.has("isIsolated")) return [ISOLATED];
+  const problems = await unready();
+  // Read the flag last, because the stop may have begun meanwhile.
+  return signs.has("isStopping") && hanging().length === 0 ? "draining" : problems;
+}
+
 parent.on("message", ({ question, text, isFault }: Answer) => {
   if (isFault) asked.get(question)?.reject(new Error(text));
   else asked.get(question)?.resolve(text);
@@ -118,7 +125,7 @@ const http = new AdminHttp(options, {
   metrics: { contentType, text: () => ask("metrics") },
   hanging,
   unready,
-  unserved: async () => (signs.has("isIsolated") ? [ISOLATED] : await unready()),
+  unserved,
   pulse: () => ({
     node: signs.has("isPeering") ? node : null,
     busyMs: signs.busyMs(clock.monotonicMs()),

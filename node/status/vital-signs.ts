@@ -25,9 +25,10 @@ const CELLS = {
   diskCallSinceMs: 8,
   bestOperations: 9,
   bestBytes: 10,
+  isStopping: 11,
 } as const;
 type Cell = keyof typeof CELLS;
-export type Flag = "isReady" | "isPeering" | "isConverting" | "isIsolated";
+export type Flag = "isReady" | "isPeering" | "isConverting" | "isIsolated" | "isStopping";
 
 const NO_CALL = 0;
 const LOG_WRITE = 1;

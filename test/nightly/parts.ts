@@ -66,6 +66,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   administrator: (draw) => long("administrator", `ARGS=--count ${times(120, draw)}`)(draw),
   standby: long("standby"),
   minio: long("minio"),
+  haproxy: long("haproxy"),
   "kube-first-connection": long("kube-first-connection"),
   "kube-chart": long("kube-chart"),
   "kube-data": long("kube-data"),

@@ -71,6 +71,10 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
     ...tests(["object-stores/"], "backups on a real MinIO, also through Squid"),
     packages: ["/usr/sbin/squid:squid"],
   },
+  haproxy: {
+    ...tests(["load-balancers/"], "a node stops behind the manual's HAProxy"),
+    packages: ["/usr/sbin/haproxy:haproxy"],
+  },
   prometheus: tests(["prometheus/"], "the dashboard and the alerts in a real Prometheus, under load and faults"),
   flux: tests(["flux/"], "Flux's engine applies, prunes and waits on a control plane"),
   "kube-install": onKubernetes("install", "installation and everyday use"),

@@ -39,8 +39,11 @@ export interface AdminHttpDeps {
   /** `hanging` returns the reasons why /healthz fails, and `unready` those for /readyz. Each reason is one line. */
   readonly hanging: () => readonly string[];
   readonly unready: () => readonly string[] | Promise<readonly string[]>;
-  /** Returns the reasons why /servingz fails. If the function is absent, that path is not served. */
-  readonly unserved?: () => Promise<readonly string[]>;
+  /**
+   * Returns the reasons why /servingz fails, or "draining" if the node only wants no new connections.
+   * If the function is absent, that path is not served.
+   */
+  readonly unserved?: () => Promise<readonly string[] | "draining">;
   /** Returns the JSON body for the liveness probe `GET /pulse`. If the function is absent, that path is not served. */
   readonly pulse?: () => object;
 }
@@ -116,7 +119,7 @@ export class AdminHttp implements Service {
       return;
     }
     const { unserved } = this.#deps;
-    if (path === "/servingz" && unserved !== undefined) return sendProblems(response, await unserved());
+    if (path === "/servingz" && unserved !== undefined) return sendServing(response, await unserved());
     switch (path) {
       case "/healthz":
         return sendProblems(response, this.#deps.hanging());
@@ -133,6 +136,12 @@ export class AdminHttp implements Service {
 function sendProblems(response: ServerResponse, problems: readonly string[]): void {
   if (problems.length === 0) send(response, 200, "ok\n");
   else send(response, 503, `${problems.join("\n")}\n`);
+}
+
+/** With `disable-on-404`, HAProxy takes the status 404 to mean that open connections may finish. */
+function sendServing(response: ServerResponse, problems: readonly string[] | "draining"): void {
+  if (problems === "draining") send(response, 404, "the node is stopping\n");
+  else sendProblems(response, problems);
 }
 
 /** Serves /metrics. If collecting a metric throws, it replies with status 500 instead of crashing the process. */

@@ -51,7 +51,7 @@ test("/healthz, /readyz and /pulse are answered while the main thread is blocked
   expect(pulseSchema.parse(replies[2]).busyMs).toBeGreaterThan(300);
 });
 
-test("/servingz fails while the node is not ready or is isolated, and /readyz ignores isolation", async () => {
+test("/servingz fails while the node is not ready or is isolated, drains a stopping node, and /readyz ignores isolation", async () => {
   let isIsolated = false;
   const { thread, url } = await start(
     async () => "",
@@ -68,6 +68,11 @@ test("/servingz fails while the node is not ready or is isolated, and /readyz ig
   expect([await statusOf("/readyz"), await statusOf("/healthz")]).toEqual([200, 200]);
   isIsolated = false;
   await waitFor(async () => (await statusOf("/servingz")) === 200);
+  thread.set("isStopping", true);
+  thread.set("isReady", false);
+  expect(await statusOf("/servingz")).toBe(404);
+  isIsolated = true;
+  await waitFor(async () => (await statusOf("/servingz")) === 503);
 });
 
 test("/metrics recovers after a scrape fails on the main thread", async () => {
