@@ -10,6 +10,7 @@ updates:
       default-days: 7
     # The first group that matches takes a package. Node and the databases have their own, because we use private parts of
     # them (docs/decisions/0002-packages.md).
+    # Dependabot skips the `npm:` aliases among Node's binaries. test/packaging/node-binaries.test.ts fails until they follow.
     groups:
       node:
         patterns: ["node-*", "@types/node"]
