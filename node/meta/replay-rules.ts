@@ -45,6 +45,8 @@ export const REPLAY_RULES = {
   longInlineCollections: 6,
   /** A DEL of the key that stores function libraries is a flush. Without the rule, a FUNCTION LOAD after a flush also logs one. */
   exactFunctionFlush: 6,
+  /** RESTORE accepts a payload whose footer names an older RDB version than its type needs. */
+  restoreOlderFooters: 8,
 } as const;
 
 export type ReplayRule = keyof typeof REPLAY_RULES;

@@ -20,7 +20,7 @@ import { ModuleReader } from "../../datatypes/dump/rdb-modules.ts";
 import { type RdbReader, refuseUnless } from "../../datatypes/dump/rdb-reader.ts";
 import { readRdbStream, STREAM_VERSIONS } from "../../datatypes/dump/rdb-stream-reader.ts";
 import { writeRdbStream } from "../../datatypes/dump/rdb-stream-writer.ts";
-import { RDB_VERSION } from "../../datatypes/dump/rdb-versions.ts";
+import { isTypeOfLaterVersion, RDB_VERSION } from "../../datatypes/dump/rdb-versions.ts";
 import { isPast } from "../../datatypes/expiry.ts";
 import type { LiveRecord } from "../../datatypes/record.ts";
 import { readStreamContents, withoutActiveTimes, writeStreamContents } from "../../datatypes/stream/contents.ts";
@@ -200,6 +200,16 @@ function* dumpString(tx: Transaction, record: LiveRecord): Steps<RdbWriter> {
     yield* visitStringInSteps(tx, record, (buf, start, end) => writer.bytes.raw(buf, start, end));
   }
   return writer;
+}
+
+/** Checks that the next value in `reader` can be read by its type, although its RDB version lacks that type. @throws RefusedPayload */
+export function* checkLaterType(rdbType: number, version: number, reader: RdbReader): Steps {
+  refuseUnless(isTypeOfLaterVersion(rdbType, version));
+  if (rdbType !== RDB_TYPE.valkeyHashWithExpiries) return;
+  // The release candidates of Redis 7.4 gave this number another layout, whose first bytes can pass for a whole hash of Valkey.
+  const probe = reader.fork();
+  yield* present(COLLECTION_ENCODINGS[rdbType], "a decoder for Valkey's hash").walk(probe, new RdbElement(), () => {});
+  refuseUnless(probe.at === probe.end);
 }
 
 /** Validates the next value in `reader` without changing anything. Returns a function that stores it. @throws RefusedPayload */

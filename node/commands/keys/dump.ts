@@ -8,8 +8,8 @@ import type { Argv } from "../../base/argv.ts";
 import { RDB_FOOTER_BYTES, readRdbVersionInSteps } from "../../base/bytes/rdb-payload.ts";
 import { PAUSE_BYTES, type Steps } from "../../base/steps.ts";
 import { DumpReader } from "../../datatypes/dump/dump-format.ts";
-import { RdbReader, RefusedPayload } from "../../datatypes/dump/rdb-reader.ts";
-import { isKnownRdbVersion, isLaterRdbVersion, readRdbType } from "../../datatypes/dump/rdb-versions.ts";
+import { RdbReader, RefusedPayload, refuseUnless } from "../../datatypes/dump/rdb-reader.ts";
+import { isKnownRdbVersion, isLaterRdbVersion, isTypeOfVersion } from "../../datatypes/dump/rdb-versions.ts";
 import { isPast, MILLISECONDS, toAbsoluteMs, UNIX_MILLISECONDS } from "../../datatypes/expiry.ts";
 import { LiveRecord } from "../../datatypes/record.ts";
 import { hasReplayRule } from "../../meta/replay-rules.ts";
@@ -23,7 +23,7 @@ import { defineCommands } from "../table/command-rows.ts";
 import { OVERWRITE, READ } from "../table/key-access.ts";
 import { oneKey } from "../table/keys.ts";
 import { levelOf } from "../table/levels.ts";
-import { checkRdbValue, dumpAsRdb, type StoreValue } from "./dump-rdb.ts";
+import { checkLaterType, checkRdbValue, dumpAsRdb, type StoreValue } from "./dump-rdb.ts";
 import { createSizeGuard } from "./dump-room.ts";
 import { firstFormatOf } from "./dump-values.ts";
 
@@ -144,7 +144,12 @@ function* checkRdbPayload(context: DataContext, record: LiveRecord): Steps<Store
   try {
     const hasActiveTimes = hasReplayRule(level, "consumerVisits");
     const key = { tx, argv, record, level, hasActiveTimes, checkRoom: roomCheckOf(context) };
-    return yield* checkRdbValue(key, readRdbType(reader, version), reader);
+    const type = reader.u8();
+    if (!isTypeOfVersion(type, version)) {
+      refuseUnless(hasReplayRule(level, "restoreOlderFooters"));
+      yield* checkLaterType(type, version, reader);
+    }
+    return yield* checkRdbValue(key, type, reader);
   } catch (thrown) {
     if (thrown instanceof RefusedPayload) return thrown.message;
     throw thrown;

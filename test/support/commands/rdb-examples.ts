@@ -110,7 +110,6 @@ export const EXAMPLES: readonly Example[] = [
 /** Payloads that RESTORE rejects with `ERR Bad data format`. Redis rejects them too if it validates payloads in depth. */
 export const DAMAGED: readonly (readonly [name: string, body: string])[] = [
   ["no such type", "08 00"],
-  ["a type of a later version", `14 ${LISTPACK}`],
   ["a string that is cut short", "00 3f 6869"],
   ["no such form of a length", "00 82 6869"],
   ["no such form of a string", "00 c4 6869"],

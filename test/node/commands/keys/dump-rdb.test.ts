@@ -96,7 +96,13 @@ test.each([
   ],
   [80, "18 00", "type 24 of RDB version 80 is not supported"],
   [14, "1c 00", "type 28 of RDB version 14 is not supported"],
-  [14, "1f 01 01 0161 0162", "version 14 has no template hashes"],
+  [9, "1f 01 01 0161 0162", "type 31 of version 9 is Dragonfly's"],
+  [80, "1f 01 01 0161 0162", "Valkey has no template hashes"],
+  [12, "16 01 0161 0162 ffffffffffffffff", "type 22 of version 12 is not Valkey's"],
+  [6, "16 02 00 0161 06 616161616161 00 00 00 00 0000000000000000 00", "bytes follow what passes for Valkey's hash"],
+  [6, "16 01 81000003a352944000 0161 0162", "the hash is one of Redis 7.4 RC"],
+  [6, "17 00", "type 23 has two meanings, and neither is supported"],
+  [6, "06 00", "type 6 is not supported in any version"],
   [15, "20 00 0161", "the template is in the file of another server"],
   [15, "1f 02 01 0161 0162", "the names have an unknown form"],
   [15, "1f 01 02 0161 0162 0178", "a value is missing"],
@@ -113,6 +119,23 @@ test.each([15, 17, 81])("RESTORE needs feature level 5 for RDB version %i", (ver
   expect(restore()).toEqual([{ error: expect.stringContaining("payload version") }, null]);
   runner.level = 5;
   expect(restore()).toEqual(["OK", "hi"]);
+});
+
+test.each([
+  ...EXAMPLES.filter(([, version]) => version > 10).map(([name, version, body]) => ({ name, version, body })),
+  ...STREAMS.filter(([version]) => version > 10).map(([version, body]) => ({ name: "a stream", version, body })),
+])("from feature level 8 on, RESTORE accepts $name of RDB version $version with version 6 in its footer", (example) => {
+  const runner = new CommandRunner(dataCommands);
+  const restore = (version: number) => [
+    runner.call("RESTORE", "k", 0, seal(example.body, version)),
+    runner.call("DUMP", "k"),
+    runner.call("DEL", "k"),
+  ];
+  runner.level = 7;
+  const expected = restore(example.version);
+  expect([expected[0], restore(6)]).toEqual(["OK", [BAD_DATA, null, 0]]);
+  runner.level = 8;
+  expect(restore(6)).toEqual(expected);
 });
 
 test("RESTORE refuses a listpack with a NaN score, although Redis accepts it unchecked", async () => {
@@ -215,8 +238,8 @@ test.each(seeds({ first: 1, count: 1 }))(
         await ours("HPERSIST", "k", "FIELDS", String(fields.length), ...fields);
       }
       // Redis gets our DUMP instead of the mutated payload in two cases.
-      // It rejects RDB versions above 10, and it does not sort a packed sorted set (RDB types 12 and 17).
-      const isComparable = version <= 10 && body[0] !== 12 && body[0] !== 17;
+      // It rejects RDB versions above 10 and their types, and it does not sort a packed sorted set (RDB types 12 and 17).
+      const isComparable = version <= 10 && (body[0] as number) < 20 && body[0] !== 12 && body[0] !== 17;
       const sent = isComparable ? seal(body, version) : ((await ours("DUMP", "k")) as string);
       expect(await theirs("RESTORE", "k", "0", sent, "REPLACE"), shown).toBe("OK");
       const expected = withUnsignedZeros(await readValue(theirs, "k"));

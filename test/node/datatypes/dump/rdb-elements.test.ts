@@ -3,12 +3,11 @@ import { expect, test } from "vitest";
 import { finishSteps } from "../../../../node/base/steps.ts";
 import { COLLECTION_ENCODINGS, RdbElement } from "../../../../node/datatypes/dump/rdb-elements.ts";
 import { RdbReader, RefusedPayload } from "../../../../node/datatypes/dump/rdb-reader.ts";
-import { readRdbType } from "../../../../node/datatypes/dump/rdb-versions.ts";
 import { EXAMPLES } from "../../../support/commands/rdb-examples.ts";
 import { budget } from "../../../support/random-budget.ts";
 
 /** Parses the RDB value `body`, placed between `filler` bytes. Returns its elements, or the error that rejected it. */
-function walkWithin(body: Buffer, version: number, filler: number): string[] {
+function walkWithin(body: Buffer, filler: number): string[] {
   const around = Buffer.alloc(16, filler);
   const range = { buf: Buffer.concat([around, body, around]), start: 16, end: 16 + body.length };
   const reader = new RdbReader(range, (sizeBytes) => expect(sizeBytes).toBeLessThanOrEqual(88 * body.length));
@@ -19,7 +18,7 @@ function walkWithin(body: Buffer, version: number, filler: number): string[] {
     seen.push(String(element.score));
   };
   try {
-    const encoding = COLLECTION_ENCODINGS[readRdbType(reader, version)];
+    const encoding = COLLECTION_ENCODINGS[reader.u8()];
     if (encoding === undefined) reader.string(element.name);
     else finishSteps(encoding.walk(reader, element, note));
     note();
@@ -34,13 +33,13 @@ test("reading a corrupt RDB value always terminates, and never reads outside the
   const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 });
   const cut = fc.oneof(fc.constant(0), fc.nat(12));
   await fc.assert(
-    fc.property(fc.constantFrom(...EXAMPLES), changes, cut, ([, version, hex], edits, cutBytes) => {
+    fc.property(fc.constantFrom(...EXAMPLES), changes, cut, ([, , hex], edits, cutBytes) => {
       const whole = Buffer.from(hex.replaceAll(" ", ""), "hex");
       for (const [at, byte] of edits) whole[at % whole.length] = byte;
       const body = whole.subarray(0, Math.max(0, whole.length - cutBytes));
-      const seen = walkWithin(body, version, 0);
+      const seen = walkWithin(body, 0);
       expect(seen).not.toContain("NaN");
-      expect(walkWithin(body, version, 0xff)).toEqual(seen);
+      expect(walkWithin(body, 0xff)).toEqual(seen);
     }),
     { numRuns: budget(3000) },
   );
