@@ -126,17 +126,18 @@ export class FileKeys {
     const { layout, expiresAtMs, refusal, sizeBytes } = record;
     if (expiresAtMs !== undefined && expiresAtMs <= this.#deps.clock.wallMs()) return "gone";
     if (refusal !== undefined || layout.kind === "foreign") throw new OperatingError("Refused", refusal ?? "");
-    if (record.hasMetadata) this.#deps.onLoss(task.key, "the metadata that a module has attached to it");
+    if (record.lostPart !== undefined) this.#deps.onLoss(task.key, record.lostPart);
     const expiry = expiresAtMs === undefined ? undefined : { wallMs: expiresAtMs };
-    if (this.#deps.plan.target.product === "Pika cluster" && layout.kind !== "template" && sizeBytes <= WHOLE_BYTES) {
+    if (this.#deps.plan.target.product === "Pika cluster" && hasRestorableBytes(record) && sizeBytes <= WHOLE_BYTES) {
       const outcome = await this.#budget.within(2 * sizeBytes, () =>
         this.#writer.restore(task, this.#toPayload(record), expiry),
       );
       if (outcome !== undefined) return outcome;
     }
     // Estimate the memory for decoding. Most values are decoded in pieces, which need at most DECODED_BYTES.
-    // A JSON document (`module`) is decoded whole, so that cap does not apply.
-    const decodedBytes = layout.kind === "module" ? 2 * sizeBytes : Math.min(DECODED_GROWTH * sizeBytes, DECODED_BYTES);
+    // A JSON document is decoded whole, so that cap does not apply. KeyDB's expiries are all held at once.
+    const valueBytes = layout.type === "document" ? 2 * sizeBytes : Math.min(DECODED_GROWTH * sizeBytes, DECODED_BYTES);
+    const decodedBytes = valueBytes + 2 * record.expiryBytes;
     const work = () => this.#copyDecoded(task, record, { type: layout.type, expiry });
     try {
       return await this.#budget.within(Math.min(decodedBytes, BUDGET_BYTES), work);
@@ -212,8 +213,15 @@ export class FileKeys {
 
   /** Yields the value's pieces, without expired hash fields. */
   *#readPieces(record: KeyRecord): Generator<Elements> {
-    for (const elements of readValuePieces(this.#source.file, record, this.#source.survey.templates)) {
-      const live = withoutExpired(elements, this.#deps.clock.wallMs());
+    const { file, survey } = this.#source;
+    const { clock, onLoss } = this.#deps;
+    const context = {
+      templates: survey.templates,
+      nowMs: clock.wallMs(),
+      onLoss: (part: string) => onLoss(record.key, part),
+    };
+    for (const elements of readValuePieces(file, record, context)) {
+      const live = withoutExpired(elements, clock.wallMs());
       if (live.length > 0) yield live;
     }
   }
@@ -228,4 +236,10 @@ export class FileKeys {
     const stream = readFileStream(new FileCursor(file, valueStart, end - valueStart), layout.version);
     await buildStream(writer, stream, (part) => this.#deps.onLoss(key, part));
   }
+}
+
+/** Whether a table's RESTORE reads the record's bytes as the file means them, and they are all that there is to the value. */
+function hasRestorableBytes({ layout, valueEnd, end }: KeyRecord): boolean {
+  if (layout.kind === "collection") return layout.walk === undefined && valueEnd === end;
+  return layout.kind !== "template" && layout.kind !== "json";
 }

@@ -8,9 +8,11 @@ import { isPauseDue, type Steps } from "../../node/base/steps.ts";
 import { NEWEST_VERSIONS } from "../../node/datatypes/dump/rdb-versions.ts";
 import { quote } from "../../operator/redis/writer/progress.ts";
 import { AOF_REMEDY } from "./append-only.ts";
+import { DRAGONFLY_REMEDY, findDragonflyOrigin, SNAPSHOT_PART } from "./dragonfly-files.ts";
 import { DamagedFile, damageAt, FileCursor } from "./file-cursor.ts";
 import type { ByteSource } from "./input-file.ts";
-import { OPCODE } from "./opcodes.ts";
+import { KEYDB_ELEMENT_FIELD, KEYDB_TIME_FIELD, MAX_KEYDB_EXPIRY_BYTES, skipKeyDbExpiries } from "./member-expiries.ts";
+import { DRAGONFLY_SNAPSHOT_OPCODES, OPCODE } from "./opcodes.ts";
 import {
   type Dialect,
   type Layout,
@@ -28,16 +30,22 @@ export interface KeyRecord {
   readonly key: Buffer;
   readonly type: number;
   readonly layout: Layout;
-  /** The file offset of the record, including its expiry. The value lies between `valueStart` and `end`. */
+  /**
+   * The file offset of the record, including its expiry. The value lies between `valueStart` and `valueEnd`.
+   * KeyDB's expiries of its elements lie between `valueEnd` and `end`.
+   */
   readonly start: number;
   readonly valueStart: number;
+  readonly valueEnd: number;
   readonly end: number;
   /** The size of the value, with its strings unpacked. */
   readonly sizeBytes: number;
+  /** The size of KeyDB's expiries, with their strings unpacked. */
+  readonly expiryBytes: number;
   /** Milliseconds since 1970. */
   readonly expiresAtMs: number | undefined;
-  /** Whether a module has attached data to the key. */
-  readonly hasMetadata: boolean;
+  /** Names data that is attached to the key, and that no target can take. */
+  readonly lostPart: string | undefined;
   /** Why the key cannot be imported, if that is known without decoding its value. */
   readonly refusal: string | undefined;
 }
@@ -57,6 +65,11 @@ const MAX_KEY_BYTES = 1024 * 1024;
 const MAX_AUX_BYTES = 256;
 const MAX_LIBRARY_BYTES = 64 * 1024 * 1024;
 const MAX_TEMPLATES = 1_000_000;
+/** The number of auxiliary fields, at the start of a file, that are searched for the product that wrote it. */
+const LEADING_AUX_COUNT = 8;
+/** The bits of Dragonfly's key flags. A sticky key is never evicted. */
+const KEY_FLAG = { sticky: 1, memcached: 2 } as const;
+const MEMBER_TYPES: readonly string[] = ["hash", "set", "zset"];
 /**
  * How many bytes are read to detect the file's format.
  * That is enough to include the magic string of a tar archive, at offset 257.
@@ -73,21 +86,48 @@ const OTHER_FILES: readonly (readonly [pattern: RegExp, advice: string])[] = [
   [/^504b0304/, unpackWith("a ZIP archive", "unzip")],
   [/^.{514}7573746172/, unpackWith("a tar archive", "tar -xf")],
   [/^(2a3\d|2354533a)/, `it is an append-only file of commands. ${AOF_REMEDY}`],
+  [/^(6466616f66|4446414f46)/, `it belongs to an append-only file of Dragonfly, so ${DRAGONFLY_REMEDY}`],
   [/^66696c6520/, `it is the manifest of an append-only file, and cannot be read. ${AOF_REMEDY}`],
 ];
 
-/** Parses the file's header, such as `REDIS0011` or `VALKEY080`. @throws DamagedFile */
+/**
+ * Parses the file's header, such as `REDIS0011` or `VALKEY080`.
+ * @throws DamagedFile if the file is not an RDB file, or only one part of a snapshot of Dragonfly.
+ */
 export function readDialect(file: ByteSource): Dialect {
   const head = new FileCursor(file, 0).take(Math.min(SNIFFED_BYTES, file.sizeBytes));
   const text = head.toString("latin1", 0, HEADER_BYTES);
   const [, redis, valkey] = /^(?:REDIS(\d{4})|VALKEY(\d{3}))$/.exec(text) ?? [];
   const version = Number(redis ?? valkey);
-  if (version > 0) return { isValkey: valkey !== undefined, version };
+  if (version > 0) {
+    const aux = readLeadingAux(file);
+    const dragonfly = findDragonflyOrigin(aux);
+    if (dragonfly !== undefined && aux.has("snapshot-id")) throw new DamagedFile(SNAPSHOT_PART);
+    return { isValkey: valkey !== undefined, dragonfly, version };
+  }
   if (["REDIS00", "VALKEY0"].some((magic) => text.length < HEADER_BYTES && magic.startsWith(text.slice(0, 7)))) {
     throw new DamagedFile(`is truncated: it ends at offset ${file.sizeBytes}, in its header`);
   }
   const advice = OTHER_FILES.find(([pattern]) => pattern.test(head.toString("hex")))?.[1];
   throw new DamagedFile(`is not an RDB file: ${advice ?? "offset 0 has no header such as REDIS0011 or VALKEY080"}`);
+}
+
+function readLeadingAux(file: ByteSource): Map<string, string> {
+  const cursor = new FileCursor(file, HEADER_BYTES, SNIFFED_BYTES);
+  const aux = new Map<string, string>();
+  try {
+    for (let left = LEADING_AUX_COUNT; left > 0 && cursor.u8() === OPCODE.aux; left--)
+      aux.set(readText(cursor), readText(cursor));
+  } catch (error) {
+    // `RecordReader` reads these fields again, and reports the damage with its record.
+    if (!(error instanceof DamagedFile)) throw error;
+  }
+  return aux;
+}
+
+/** Reads a short string, such as the name of an auxiliary field. Returns an empty string for a longer one. */
+function readText(cursor: FileCursor): string {
+  return cursor.stringUpTo(MAX_AUX_BYTES)?.toString("latin1") ?? "";
 }
 
 export class RecordReader {
@@ -98,7 +138,7 @@ export class RecordReader {
   /** These four fields describe the record that is being read. A key's expiry and other attributes precede the key in the file. */
   #start = 0;
   #expiresAtMs: number | undefined;
-  #hasMetadata = false;
+  #lostPart: string | undefined;
   #key: Buffer | undefined;
 
   /**
@@ -114,7 +154,8 @@ export class RecordReader {
 
   /** Returns the next record. After the `end` record, the cursor is at the checksum. @throws DamagedFile */
   *next(): Steps<FileRecord> {
-    this.#start = this.cursor.offset;
+    // KeyDB puts an auxiliary field between a key's expiry and the key. The key's record still starts with the expiry.
+    if (this.#expiresAtMs === undefined && this.#lostPart === undefined) this.#start = this.cursor.offset;
     this.#key = undefined;
     try {
       for (;;) {
@@ -140,7 +181,12 @@ export class RecordReader {
     const key = name ?? Buffer.from(`(the key at offset ${start})`);
     this.#key = key;
     const { offset: valueStart, growthBytes } = cursor;
-    const refusal = yield* skipValue(cursor, layout, this.#templates);
+    let refusal = yield* skipValue(cursor, layout, this.#templates);
+    const { offset: valueEnd, growthBytes: growthAfterValue } = cursor;
+    if (layout.kind === "collection" && MEMBER_TYPES.includes(layout.type)) yield* skipKeyDbExpiries(cursor);
+    const expiryBytes =
+      cursor.offset === valueEnd ? 0 : cursor.offset - valueEnd + cursor.growthBytes - growthAfterValue;
+    if (expiryBytes > MAX_KEYDB_EXPIRY_BYTES) refusal = "KeyDB's expiries of its members take more than 128 MiB";
     const record: KeyRecord = {
       kind: "key",
       database: this.#database,
@@ -149,14 +195,16 @@ export class RecordReader {
       layout,
       start,
       valueStart,
+      valueEnd,
       end: cursor.offset,
-      sizeBytes: cursor.offset - valueStart + cursor.growthBytes - growthBytes,
+      sizeBytes: valueEnd - valueStart + growthAfterValue - growthBytes,
+      expiryBytes,
       expiresAtMs: this.#expiresAtMs,
-      hasMetadata: this.#hasMetadata,
+      lostPart: this.#lostPart,
       refusal: name === undefined ? "its name is longer than 1 MiB" : refusal,
     };
     this.#expiresAtMs = undefined;
-    this.#hasMetadata = false;
+    this.#lostPart = undefined;
     return record;
   }
 
@@ -175,6 +223,7 @@ export class RecordReader {
     else if (opcode === OPCODE.databaseSize) cursor.skipLengths(2);
     else if (opcode === OPCODE.slotInfo) cursor.skipLengths(3);
     else if (opcode === OPCODE.database) this.#database = cursor.length();
+    else if (opcode === OPCODE.keyFlags && this.#dialect.dragonfly !== undefined) this.#passKeyFlags();
     else return opcode === OPCODE.noEviction && !this.#dialect.isValkey && this.#dialect.version > 14;
     return true;
   }
@@ -183,7 +232,7 @@ export class RecordReader {
     const { cursor } = this;
     const { isValkey, version } = this.#dialect;
     if (opcode === OPCODE.end) return { kind: "end" };
-    if (opcode === OPCODE.aux) return { kind: "aux", name: this.#text(), value: this.#text() };
+    if (opcode === OPCODE.aux) return this.#readAux();
     if (opcode === OPCODE.library) {
       const code = cursor.stringUpTo(MAX_LIBRARY_BYTES);
       if (code !== undefined) return { kind: "library", code };
@@ -202,8 +251,19 @@ export class RecordReader {
     return undefined;
   }
 
-  #text(): string {
-    return this.cursor.stringUpTo(MAX_AUX_BYTES)?.toString("latin1") ?? "";
+  #readAux(): FileRecord {
+    const [name, value] = [readText(this.cursor), readText(this.cursor)];
+    if (name !== KEYDB_ELEMENT_FIELD && name !== KEYDB_TIME_FIELD) return { kind: "aux", name, value };
+    const problem = "it is incomplete, or follows no hash, set or sorted set";
+    return { kind: "loss", what: `KeyDB's expiry of a member at offset ${this.#start}: ${problem}` };
+  }
+
+  #passKeyFlags(): void {
+    const { cursor } = this;
+    const flags = cursor.i32();
+    if ((flags & ~(KEY_FLAG.sticky | KEY_FLAG.memcached)) !== 0)
+      throw damageAt(cursor.offset - 4, "a key has unknown flags");
+    if ((flags & KEY_FLAG.memcached) !== 0 && cursor.i32() !== 0) this.#lostPart = "its Memcached flags from Dragonfly";
   }
 
   /**
@@ -212,7 +272,7 @@ export class RecordReader {
    */
   #readPrereleaseLibrary(): FileRecord {
     const { cursor } = this;
-    const name = quote(Buffer.from(this.#text(), "latin1"));
+    const name = quote(Buffer.from(readText(cursor), "latin1"));
     cursor.skipString();
     if (cursor.length() !== 0) cursor.skipString();
     cursor.skipString();
@@ -239,7 +299,7 @@ export class RecordReader {
     for (let classesLeft = this.cursor.length(); classesLeft > 0; classesLeft--) {
       this.cursor.skip(4);
       yield* skipModuleFields(this.cursor);
-      this.#hasMetadata = true;
+      this.#lostPart = "the metadata that a module has attached to it";
     }
   }
 
@@ -256,8 +316,18 @@ export class RecordReader {
   }
 
   #unknown(type: number): DamagedFile {
-    const { isValkey, version } = this.#dialect;
+    const { isValkey, dragonfly, version } = this.#dialect;
     const offset = this.cursor.offset - 1;
+    if (dragonfly !== undefined && DRAGONFLY_SNAPSHOT_OPCODES.includes(type)) {
+      const what = `the opcode ${type} of a .dfs snapshot of Dragonfly at offset ${offset}`;
+      return new DamagedFile(`has ${what} (${DRAGONFLY_REMEDY})`);
+    }
+    // Dragonfly adds types without raising the RDB version.
+    if (dragonfly === "certain") {
+      return new DamagedFile(
+        `has the unknown type ${type} at offset ${offset} (import from its running server instead)`,
+      );
+    }
     if (type === RDB_TYPE.oldModule && version === 8) {
       return new DamagedFile(`cannot be read past offset ${offset}: only its module knows where this value ends`);
     }

@@ -3,11 +3,13 @@
  * keys of each database are. The insides of values are checked later, when they are copied.
  */
 
+import { quote } from "../../operator/redis/writer/progress.ts";
 import { AOF_REMEDY } from "./append-only.ts";
+import { isBlockPadding } from "./dragonfly-files.ts";
 import { FileChecksum } from "./file-checksum.ts";
 import { DamagedFile, damageAt, FileCursor } from "./file-cursor.ts";
 import { type FileRecord, HEADER_BYTES, RecordReader, readDialect } from "./file-records.ts";
-import type { ByteSource } from "./input-file.ts";
+import { type ByteSource, hasOnlyZerosFrom } from "./input-file.ts";
 import type { Dialect, Templates } from "./value-layouts.ts";
 
 /** The byte range from a database's first key to the end of its last. It may also contain keys of other databases. */
@@ -25,8 +27,8 @@ export interface FileSurvey {
   readonly libraries: Map<string, Buffer>;
   /** The file's AUX fields from KEPT_AUX: the server's version, the creation time, and whether the file is an AOF base. */
   readonly aux: Map<string, string>;
-  /** Modules that have saved data outside of keys. */
-  readonly modules: Set<string>;
+  /** Names the data outside of keys whose meaning is unknown: that of modules, and auxiliary fields. */
+  readonly ignored: Set<string>;
   /** Messages about the parts of the file that cannot be imported, each with its reason. */
   readonly losses: Set<string>;
   /** The CRC-64 of what was read. */
@@ -44,7 +46,9 @@ export interface SurveyDeps {
 const FIRST_VERSION_WITH_CHECKSUM = 5;
 /** The parser yields to the event loop after this many bytes. */
 const STEP_BYTES = 1024 * 1024;
-const KEPT_AUX = ["redis-ver", "valkey-ver", "pika-cluster-ver", "ctime", "aof-base"];
+const KEPT_AUX = ["redis-ver", "valkey-ver", "df-ver", "pika-cluster-ver", "ctime", "aof-base"];
+/** The AUX fields that describe only the server, its replication or its cache of scripts. They are dropped without a message. */
+const SERVER_AUX = /^(?:redis-bits|used-mem|aof-preamble|repl-[\w-]+|mvcc-tstamp|slot-info|lua)$/;
 const MAX_DATABASES = 65_536;
 const MAX_NAMED = 100;
 const LIBRARIES_BYTES = 256 * 1024 * 1024;
@@ -55,7 +59,7 @@ const TRANSFER_MARK = /^[0-9a-f]{40}$/;
 
 /**
  * Reads and validates the whole RDB file, and returns a summary of it. Any damage is described in the result's `damage`.
- * @throws DamagedFile only if the file has no RDB header.
+ * @throws DamagedFile only if `readDialect` refuses the file.
  */
 export async function surveyFile(file: ByteSource, deps: SurveyDeps): Promise<FileSurvey> {
   const surveyor = new Surveyor(file, deps);
@@ -63,7 +67,8 @@ export async function surveyFile(file: ByteSource, deps: SurveyDeps): Promise<Fi
     await surveyor.run();
   } catch (error) {
     if (!(error instanceof DamagedFile)) throw error;
-    surveyor.survey.damage = error.message;
+    const { survey } = surveyor;
+    survey.damage = survey.dialect.dragonfly === "certain" ? `(saved by Dragonfly) ${error.message}` : error.message;
   }
   return surveyor.survey;
 }
@@ -82,7 +87,7 @@ class Surveyor {
       templates: new Map(),
       libraries: new Map(),
       aux: new Map(),
-      modules: new Set(),
+      ignored: new Set(),
       losses: new Set(),
       checksum: 0n,
       hasChecksum: false,
@@ -105,7 +110,7 @@ class Surveyor {
       if (this.#cursor.offset - this.#checksum.offset >= STEP_BYTES) await this.#catchUp();
     }
     await this.#catchUp();
-    this.#readEnd();
+    await this.#readEnd();
   }
 
   async #catchUp(): Promise<void> {
@@ -116,7 +121,7 @@ class Surveyor {
   }
 
   #note(record: FileRecord): void {
-    const { databases, aux, modules } = this.survey;
+    const { databases } = this.survey;
     if (record.kind === "key") {
       const span = databases.get(record.database) ?? { start: record.start, end: 0, keyCount: 0 };
       if (span.keyCount === 0 && databases.size === MAX_DATABASES)
@@ -125,8 +130,20 @@ class Surveyor {
       if (span.keyCount++ === 0) databases.set(record.database, span);
     } else if (record.kind === "library") this.#noteLibrary(record.code);
     else if (record.kind === "loss") this.#noteLoss(record.what);
-    else if (record.kind === "aux" && KEPT_AUX.includes(record.name)) aux.set(record.name, record.value);
-    else if (record.kind === "moduleData" && modules.size < MAX_NAMED) modules.add(record.name);
+    else if (record.kind === "aux") this.#noteAux(record.name, record.value);
+    else if (record.kind === "moduleData")
+      this.#noteIgnored(`what the module '${record.name}' has saved outside of keys`);
+  }
+
+  #noteAux(name: string, value: string): void {
+    if (KEPT_AUX.includes(name)) this.survey.aux.set(name, value);
+    else if (!SERVER_AUX.test(name))
+      this.#noteIgnored(`the unknown auxiliary field ${quote(Buffer.from(name, "latin1"))}`);
+  }
+
+  #noteIgnored(what: string): void {
+    const { ignored } = this.survey;
+    if (ignored.size < MAX_NAMED) ignored.add(what);
   }
 
   #noteLibrary(code: Buffer): void {
@@ -142,7 +159,7 @@ class Surveyor {
     losses.add(losses.size < MAX_NAMED ? what : "further data outside of keys");
   }
 
-  #readEnd(): void {
+  async #readEnd(): Promise<void> {
     const cursor = this.#cursor;
     const { survey } = this;
     const { offset, file } = cursor;
@@ -160,7 +177,10 @@ class Surveyor {
     }
     const end = cursor.offset;
     const restBytes = file.sizeBytes - end;
-    if (restBytes === 0 || (restBytes === 40 && TRANSFER_MARK.test(cursor.take(40).toString("latin1")))) return;
+    if (restBytes === 40 && TRANSFER_MARK.test(cursor.take(40).toString("latin1"))) return;
+    // Dragonfly never writes a checksum, so a file that has one is not from Dragonfly, whatever version it states.
+    if (survey.dialect.dragonfly !== undefined && !survey.hasChecksum && isBlockPadding(end, file.sizeBytes)) return;
+    if (await hasOnlyZerosFrom(file, end, this.#deps.signal)) return;
     const hint = `if this is an append-only file, they are its later writes. ${AOF_REMEDY}`;
     survey.losses.add(`the ${restBytes} bytes from offset ${end} on, which follow the RDB data; ${hint}`);
   }

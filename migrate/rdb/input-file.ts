@@ -4,6 +4,7 @@
  */
 
 import { closeSync, constants, fstatSync, openSync, readSync } from "node:fs";
+import { nextTurn } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 
 export interface ByteSource {
@@ -16,6 +17,25 @@ export interface ImportedFile extends ByteSource {
   /** @throws OperatingError `Unreadable` if the file has changed since it was opened. */
   refuseChange(): void;
   close(): void;
+}
+
+const ZEROS_STEP_BYTES = 1024 * 1024;
+
+/**
+ * Whether the file has no byte other than zero from `offset` on. Tools that write whole blocks, such as `dd`, leave such padding.
+ * Rejects with the signal's reason.
+ */
+export async function hasOnlyZerosFrom(file: ByteSource, offset: number, signal: AbortSignal): Promise<boolean> {
+  const zeros = Buffer.alloc(Math.min(ZEROS_STEP_BYTES, file.sizeBytes - offset));
+  const buffer = Buffer.allocUnsafe(zeros.length);
+  for (let at = offset; at < file.sizeBytes; at += buffer.length) {
+    const bytes = buffer.subarray(0, file.sizeBytes - at);
+    file.read(bytes, at);
+    if (!bytes.equals(zeros.subarray(0, bytes.length))) return false;
+    await nextTurn();
+    signal.throwIfAborted();
+  }
+  return true;
 }
 
 export class InputFile implements ImportedFile {

@@ -4,6 +4,8 @@ export const OPCODE = {
   /** Redis Enterprise writes `ramLru` and `slotNumber`. */
   ramLru: 107,
   slotNumber: 121,
+  /** Only Dragonfly writes `keyFlags`. */
+  keyFlags: 220,
   noEviction: 241,
   hashTemplate: 242,
   /** Valkey uses the same opcode for a different record, which describes an unfinished slot migration. */
@@ -21,3 +23,6 @@ export const OPCODE = {
   database: 254,
   end: 255,
 } as const;
+
+/** The opcodes that Dragonfly writes only into a .dfs snapshot: compressed blocks, search indexes and chunks of large values. */
+export const DRAGONFLY_SNAPSHOT_OPCODES: readonly number[] = [201, 202, 222, 223, 224];

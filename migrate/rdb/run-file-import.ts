@@ -29,6 +29,7 @@ import {
 import { findStart, Journal } from "../import/journal.ts";
 import { preflightTarget } from "../import/preflight.ts";
 import { findLaterWrites, findRdbFile } from "./append-only.ts";
+import { refuseSnapshotPath } from "./dragonfly-files.ts";
 import { DamagedFile } from "./file-cursor.ts";
 import { FileKeys } from "./file-keys.ts";
 import { type FileSurvey, type SurveyDeps, surveyFile } from "./file-survey.ts";
@@ -48,6 +49,7 @@ export async function runFileImport(options: FileImportOptions, deps: ImportDeps
   const { signal } = deps;
   const address = await labelWithLogin(readAddress("target", options.target), deps);
   signal.throwIfAborted();
+  refuseSnapshotPath(options.path);
   const path = findRdbFile(options.path);
   const packed = new InputFile(path);
   const file = isGzip(packed) ? new UnpackedFile(packed) : packed;
@@ -112,7 +114,7 @@ class FileImport {
     const libraries = skipsFunctions ? [] : reportFunctions(await this.#patience.insist(load), output);
     const damage = survey.damage === undefined ? [] : [`whatever is lost because ${path} ${survey.damage}`];
     const later = readLaterWrites() ?? laterAtStart ?? [];
-    for (const name of survey.modules) output.line(`ignored: what the module '${name}' has saved outside of keys`);
+    for (const what of survey.ignored) output.line(`ignored: ${what}`);
     const verdict = {
       keys: checkThat(hasAllKeys),
       values: checkNone(journal.losses),
@@ -225,9 +227,14 @@ function countKeys({ databases }: FileSurvey): number {
 /** Example: `RDB version 10 of Redis 7.0.15, saved at 2026-01-31T12:00:00Z, 1.2 GB, 5 keys`. */
 function describe(survey: FileSurvey, sizeBytes: number): string {
   const { dialect, aux, hasChecksum, damage } = survey;
-  const writers = { "pika-cluster-ver": "Pika cluster", "valkey-ver": "Valkey", "redis-ver": "Redis" };
+  const writers = {
+    "pika-cluster-ver": "Pika cluster",
+    "df-ver": "Dragonfly",
+    "valkey-ver": "Valkey",
+    "redis-ver": "Redis",
+  };
   const [writer = ""] = Object.entries(writers).flatMap(([name, product]) => {
-    const version = aux.get(name) ?? "";
+    const version = aux.get(name)?.replace(/^df-v?/, "") ?? "";
     return /^[\w.+-]{1,32}$/.test(version) ? [` of ${product} ${version}`] : [];
   });
   const seconds = aux.get("ctime") ?? "";

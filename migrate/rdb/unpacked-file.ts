@@ -11,7 +11,7 @@ import { createGunzip } from "node:zlib";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { readDialect } from "./file-records.ts";
 import type { SurveyDeps } from "./file-survey.ts";
-import type { ByteSource, ImportedFile } from "./input-file.ts";
+import { type ByteSource, hasOnlyZerosFrom, type ImportedFile } from "./input-file.ts";
 import { TemporaryFile } from "./temporary-file.ts";
 
 const STEP_BYTES = 256 * 1024;
@@ -68,7 +68,7 @@ export class UnpackedFile implements ImportedFile {
     try {
       await finished(gunzip, { signal, writable: false });
       const restBytes = packed.sizeBytes - gunzip.bytesWritten;
-      if (restBytes > 0)
+      if (!(await hasOnlyZerosFrom(packed, gunzip.bytesWritten, signal)))
         this.damage = `has ${restBytes} bytes after its gzip data, from offset ${gunzip.bytesWritten} on`;
     } catch (error) {
       signal.throwIfAborted();

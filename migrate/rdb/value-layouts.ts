@@ -3,19 +3,24 @@
  * Values have no length prefix. So to find the next record, the reader must know the layout even of types that it cannot import.
  */
 
+import { present } from "../../node/base/assert.ts";
 import { RDB_TYPE } from "../../node/base/bytes/rdb-payload.ts";
 import { isPauseDue, type Steps } from "../../node/base/steps.ts";
+import { COLLECTION_ENCODINGS, counted, type Walk } from "../../node/datatypes/dump/rdb-elements.ts";
 import { decodeModuleId } from "../../node/datatypes/dump/rdb-modules.ts";
 import { RAW_ID_BYTES, STREAM_VERSIONS } from "../../node/datatypes/dump/rdb-stream-reader.ts";
 import { MAX_DOCUMENT_BYTES } from "../../node/datatypes/json/limits.ts";
 import { BLOOM_TYPE_NAME, JSON_TYPE_NAME } from "../../node/meta/module-types.ts";
 import { DOCUMENT_TOO_LARGE, isDocumentId } from "../../operator/redis/writer/documents.ts";
 import type { ValueType } from "../../operator/redis/writer/values.ts";
+import type { DragonflyOrigin } from "./dragonfly-files.ts";
 import { damageAt, type FileCursor } from "./file-cursor.ts";
+import { readDragonflyExpiry } from "./member-expiries.ts";
 
-/** The product and the RDB version from the file's header. */
+/** The product and the RDB version from the file's header and its first auxiliary fields. */
 export interface Dialect {
   readonly isValkey: boolean;
+  readonly dragonfly: DragonflyOrigin | undefined;
   readonly version: number;
 }
 
@@ -27,6 +32,8 @@ export interface CollectionLayout {
   readonly type: ValueType;
   /** Set if this RDB type has no decoder of its own. It names a similar type whose decoder is used instead. */
   readonly decodeAs?: number;
+  /** The decoder of a type whose number means something else to RESTORE. */
+  readonly walk?: Walk;
   /** Whether the value begins with the earliest expiry time of its fields. */
   readonly hasTime?: boolean;
   /**
@@ -53,6 +60,8 @@ export type Layout =
   | { readonly kind: "stream"; readonly type: "stream"; readonly version: number }
   /** A module's value. `skipValue` refuses it unless it is a JSON document. */
   | { readonly kind: "module"; readonly type: "document" }
+  /** A JSON document of Dragonfly, which is just its text. */
+  | { readonly kind: "json"; readonly type: "document" }
   /** An unsupported type. `skip` moves past the value, and returns the reason why it is not imported. */
   | { readonly kind: "foreign"; readonly skip: (cursor: FileCursor) => Steps<string> };
 
@@ -82,6 +91,7 @@ function skipper(...fields: readonly Field[]): (cursor: FileCursor) => void {
 const skipString = skipper("string");
 const skipPair = skipper("string", "string");
 const skipId = skipper(RAW_ID_BYTES);
+const skipFieldBeforeTime = skipper("string", "string", TIME_BYTES);
 const skipFieldBehindExpiry = skipper("length", "string", "string");
 
 function skipScoredByText(cursor: FileCursor): void {
@@ -152,16 +162,62 @@ const OF_REDIS: Readonly<Record<number, Layout>> = {
 };
 
 const OF_VALKEY: Readonly<Record<number, Layout>> = {
-  [RDB_TYPE.valkeyHashWithExpiries]: collection("hash", { skipItem: skipper("string", "string", TIME_BYTES) }),
+  [RDB_TYPE.valkeyHashWithExpiries]: collection("hash", { skipItem: skipFieldBeforeTime }),
   23: foreign("path hashes are", skipPathHash),
 };
 
+const DRAGONFLY_JSON: Layout = { kind: "json", type: "document" };
+
+const OF_DRAGONFLY: Readonly<Record<number, Layout>> = {
+  [RDB_TYPE.valkeyHashWithExpiries]: collection("hash", {
+    skipItem: skipFieldBeforeTime,
+    walk: present(COLLECTION_ENCODINGS[RDB_TYPE.valkeyHashWithExpiries], "a decoder for Valkey's hash").walk,
+  }),
+  30: DRAGONFLY_JSON,
+  31: collection("hash", {
+    skipItem: skipper("string", "string", "string"),
+    walk: counted((reader, element) => {
+      reader.string(element.name);
+      reader.string(element.value);
+      readDragonflyExpiry(reader, element);
+    }),
+  }),
+  32: collection("set", {
+    skipItem: skipPair,
+    walk: counted((reader, element) => {
+      reader.string(element.name);
+      readDragonflyExpiry(reader, element);
+    }),
+  }),
+  33: foreign("Dragonfly's Bloom filters are", (cursor) =>
+    skipBloomFilter(cursor, () => skipItems(cursor, 1, skipString)),
+  ),
+  34: foreign("Dragonfly's Bloom filters are", (cursor) => skipBloomFilter(cursor, () => skipChunks(cursor))),
+  35: foreign("Dragonfly's count-min sketches are", (cursor) => {
+    const counterCount = cursor.length() * cursor.length();
+    return skipItems(cursor, 1, skipper("length", 8 * counterCount));
+  }),
+  36: foreign("Dragonfly's top-k lists are", skipTopK),
+  37: foreign("Dragonfly's cuckoo filters are", skipCuckooFilter),
+};
+
+const KEYDB_CRON_TYPE = 64;
+const KEYDB_CRON_JOB = foreign("KeyDB's cron jobs are", skipCronJob);
+/** KeyDB writes the RDB version of Redis 6, and nothing else in its header sets it apart. */
+const KEYDB_VERSION = 9;
+
 /**
  * Returns the layout of values with this RDB type byte.
- * Returns undefined if the file's product, Redis or Valkey, has no such type.
+ * Returns undefined if the file's product has no such type.
  */
-export function layoutOf(type: number, { isValkey, version }: Dialect): Layout | undefined {
-  if (isValkey && type > RDB_TYPE.stream3) return OF_VALKEY[type];
+export function layoutOf(type: number, { isValkey, dragonfly, version }: Dialect): Layout | undefined {
+  if (type > RDB_TYPE.stream3) {
+    if (isValkey) return OF_VALKEY[type];
+    if (dragonfly !== undefined) return OF_DRAGONFLY[type];
+    if (type === KEYDB_CRON_TYPE && version === KEYDB_VERSION) return KEYDB_CRON_JOB;
+  }
+  // Until July 2023, Dragonfly gave JSON documents the number that Redis 7.2 then took for sets.
+  if (type === RDB_TYPE.setListpack && dragonfly === "possible") return DRAGONFLY_JSON;
   const streamVersion = STREAM_VERSIONS[type];
   if (streamVersion !== undefined) return { kind: "stream", type: "stream", version: streamVersion };
   // In RDB version 15, type 33 is a rate limiter. Later versions use 33 for bitmaps, and 36 for rate limiters.
@@ -172,6 +228,7 @@ export function layoutOf(type: number, { isValkey, version }: Dialect): Layout |
 export function* skipValue(cursor: FileCursor, layout: Layout, templates: Templates): Steps<string | undefined> {
   if (layout.kind === "foreign") return yield* layout.skip(cursor);
   if (layout.kind === "module") return yield* skipModuleValue(cursor);
+  if (layout.kind === "json") return cursor.skipString() > MAX_DOCUMENT_BYTES ? DOCUMENT_TOO_LARGE : undefined;
   if (layout.kind === "string") cursor.skipString();
   else if (layout.kind === "stream") yield* skipStream(cursor, layout.version);
   else if (layout.kind === "template") yield* skipTemplateHash(cursor, layout, templates);
@@ -244,6 +301,48 @@ function* skipPathHash(cursor: FileCursor): Steps {
     yield* skipItems(cursor, cursor.length(), skipPair);
     if (isPauseDue()) yield;
   }
+}
+
+function* skipCronJob(cursor: FileCursor): Steps {
+  cursor.skipString();
+  cursor.skip(2 * TIME_BYTES);
+  yield* skipItems(cursor, cursor.length(), skipString);
+  yield* skipItems(cursor, cursor.length(), skipString);
+}
+
+/** Skips a Bloom filter of Dragonfly. @param skipBits skips the bits of one of its subfilters. */
+function* skipBloomFilter(cursor: FileCursor, skipBits: () => Steps): Steps {
+  skipper("length", 8, 8, "length", "length", "length")(cursor);
+  for (let filtersLeft = cursor.length(); filtersLeft > 0; filtersLeft--) {
+    cursor.length();
+    yield* skipBits();
+  }
+}
+
+function* skipCuckooFilter(cursor: FileCursor): Steps {
+  cursor.skipLengths(6);
+  for (let filtersLeft = cursor.length(); filtersLeft > 0; filtersLeft--) {
+    yield* skipChunks(cursor);
+    if (isPauseDue()) yield;
+  }
+}
+
+/** Skips a total size, and then chunks that add up to it. Each chunk is a length and that many raw bytes. */
+function* skipChunks(cursor: FileCursor): Steps {
+  for (let leftBytes = cursor.length(); leftBytes > 0;) {
+    const sizeBytes = cursor.length();
+    if (sizeBytes === 0 || sizeBytes > leftBytes) throw damageAt(cursor.offset, "a chunk of a filter has a wrong size");
+    cursor.skip(sizeBytes);
+    leftBytes -= sizeBytes;
+    if (isPauseDue()) yield;
+  }
+}
+
+function* skipTopK(cursor: FileCursor): Steps {
+  cursor.skipLengths(4);
+  cursor.skip(8);
+  yield* skipItems(cursor, cursor.length(), skipper("string", "length"));
+  cursor.skip(cursor.length());
 }
 
 /** Skips a module's value. Returns the reason why it cannot be imported, or undefined for an importable JSON document. */

@@ -16,6 +16,7 @@ import type { Elements } from "../../operator/redis/writer/values.ts";
 import { createReader, FileCursor } from "./file-cursor.ts";
 import type { KeyRecord } from "./file-records.ts";
 import type { ByteSource } from "./input-file.ts";
+import { readKeyDbExpiries } from "./member-expiries.ts";
 import { readStringPieces } from "./string-pieces.ts";
 import { type CollectionLayout, type TemplateLayout, type Templates, TIME_BYTES } from "./value-layouts.ts";
 
@@ -25,13 +26,25 @@ const PIECE_BYTES = 1024 * 1024;
 const BATCH_BYTES = 128 * 1024;
 const SMALL_TEMPLATE_BYTES = 512;
 
+export interface PieceContext {
+  readonly templates: Templates;
+  /** The members of a set or sorted set that have expired by this time are left out. */
+  readonly nowMs: number;
+  /** Reports a part of the value that the pieces lack, before the piece that lacks it is yielded. */
+  readonly onLoss: (part: string) => void;
+}
+
 /** Yields the value's pieces, or nothing for a stream or an unsupported type. @throws RefusedPayload if the value is damaged. */
-export function* readValuePieces(file: ByteSource, record: KeyRecord, templates: Templates): Generator<Elements> {
-  const { layout, valueStart, end } = record;
+export function* readValuePieces(file: ByteSource, record: KeyRecord, context: PieceContext): Generator<Elements> {
+  const { layout, valueStart, valueEnd, end } = record;
   const cursor = new FileCursor(file, valueStart, end - valueStart);
   if (layout.kind === "string") for (const piece of readStringPieces(cursor)) yield [piece];
-  else if (layout.kind === "collection") yield* gather(readElements(cursor, layout, record.type));
-  else if (layout.kind === "template") yield* gather(readTemplateHash(cursor, layout, templates));
+  else if (layout.kind === "collection") {
+    const expiries =
+      valueEnd === end ? undefined : readKeyDbExpiries(new FileCursor(file, valueEnd, end - valueEnd), end);
+    yield* gather(readElements(cursor, layout, { ...context, type: record.type, expiries }));
+  } else if (layout.kind === "template") yield* gather(readTemplateHash(cursor, layout, context.templates));
+  else if (layout.kind === "json") yield [cursor.string()];
   else if (layout.kind === "module") {
     // Skip the module's id, and the tag before the document's text.
     cursor.skipLengths(2);
@@ -59,16 +72,43 @@ function* gather(elements: Iterable<Elements>): Generator<Elements> {
   if (piece.length > 0) yield finish();
 }
 
+interface ElementContext extends PieceContext {
+  /** The RDB type. */
+  readonly type: number;
+  /** KeyDB's expiries, by the element's name in latin1. */
+  readonly expiries: ReadonlyMap<string, number> | undefined;
+}
+
 /** Yields a collection's elements one at a time. */
-function* readElements(cursor: FileCursor, layout: CollectionLayout, type: number): Generator<Elements> {
-  const { walk } = present(COLLECTION_ENCODINGS[layout.decodeAs ?? type], "a decoder for each collection");
+function* readElements(cursor: FileCursor, layout: CollectionLayout, context: ElementContext): Generator<Elements> {
+  const { type, expiries, nowMs } = context;
+  const walk =
+    layout.walk ?? present(COLLECTION_ENCODINGS[layout.decodeAs ?? type], "a decoder for each collection").walk;
   const element = new RdbElement();
+  const reported = new Set<string>();
+  const report = (part: string) => {
+    if (!reported.has(part)) context.onLoss(part);
+    reported.add(part);
+  };
+  const findExpiry = (name: Buffer) => {
+    if (expiries === undefined) return element.expireAtMs;
+    // KeyDB saves an element's name only up to its first zero byte, so the expiry of such an element cannot be assigned.
+    const cut = name.indexOf(0);
+    if (cut >= 0 && expiries.has(name.toString("latin1", 0, cut))) report("KeyDB's expiries of names with a zero byte");
+    return expiries.get(name.toString("latin1")) ?? 0;
+  };
   const found: Elements[] = [];
   const visit = () => {
     const name = viewOf(element.name);
-    if (element.expireAtMs !== 0) found.push(withExpiries([name, viewOf(element.value)], [element.expireAtMs]));
-    else if (layout.type === "hash") found.push([name, viewOf(element.value)]);
-    else found.push(layout.type === "zset" ? [name, spellScore(element.score)] : [name]);
+    const expireAtMs = findExpiry(name);
+    if (layout.type === "hash") {
+      const pair = [name, viewOf(element.value)];
+      found.push(expireAtMs === 0 ? pair : withExpiries(pair, [expireAtMs]));
+    } else if (expireAtMs === 0 || expireAtMs > nowMs) {
+      if (expireAtMs !== 0)
+        report(`the expiries that ${expiries === undefined ? "Dragonfly" : "KeyDB"} gave its members`);
+      found.push(layout.type === "zset" ? [name, spellScore(element.score)] : [name]);
+    }
   };
   for (const batch of readBatches(cursor, layout)) {
     const steps = walk(createReader(batch), element, visit);

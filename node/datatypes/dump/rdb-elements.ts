@@ -28,7 +28,7 @@ export class RdbElement {
 }
 
 /** Reads each element of a collection into `element`, and then calls `visit`. @throws RefusedPayload */
-type Walk = (reader: RdbReader, element: RdbElement, visit: () => void) => Steps;
+export type Walk = (reader: RdbReader, element: RdbElement, visit: () => void) => Steps;
 
 export interface CollectionEncoding {
   readonly type: typeof RECORD_LIST | typeof RECORD_SET | typeof RECORD_HASH | typeof RECORD_ZSET;
@@ -66,7 +66,7 @@ function toExpiry(timeMs: number): number {
 }
 
 /** Returns a `Walk` for an encoding that has a count, followed by that many elements. */
-function counted(read: (reader: RdbReader, element: RdbElement) => void): Walk {
+export function counted(read: (reader: RdbReader, element: RdbElement) => void): Walk {
   return function* (reader, element, visit) {
     for (let left = reader.length(); left > 0; left--) {
       read(reader, element);

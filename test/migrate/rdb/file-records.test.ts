@@ -15,6 +15,15 @@ import { Prng } from "../../../node/base/prng.ts";
 import { finishSteps } from "../../../node/base/steps.ts";
 import { measureLzf, unpackLzf } from "../../../node/datatypes/dump/lzf.ts";
 import { RefusedPayload } from "../../../node/datatypes/dump/rdb-reader.ts";
+import {
+  aux,
+  DRAGONFLY_LOSSES,
+  DRAGONFLY_RECORDS,
+  dragonflyFile,
+  dragonflyHead,
+  KEYDB_LOSSES,
+  KEYDB_RECORDS,
+} from "../../support/backup/fork-records.ts";
 import { type Bytes, bytesOf, inMemory, key, length, rdbFile, text, time } from "../../support/backup/rdb-files.ts";
 import { EXAMPLES, STREAMS } from "../../support/commands/rdb-examples.ts";
 import { budget, seedOr } from "../../support/random-budget.ts";
@@ -37,6 +46,19 @@ const RECORDS: readonly Bytes[] = [
   key("k", ["1f 01 01", text("a"), text("b")]),
 ];
 const WHOLE = rdbFile(15, RECORDS);
+/** The records of each product, with what precedes them in a file, and the RDB versions that they are fuzzed in. */
+const PRODUCTS = [
+  { name: "Redis", head: [], records: RECORDS, versions: [15, 8, 15, 17, 80], runs: 6000 },
+  { name: "KeyDB", head: [], records: [...KEYDB_RECORDS, ...KEYDB_LOSSES], versions: [9], runs: 1500 },
+  {
+    name: "Dragonfly",
+    head: dragonflyHead(),
+    records: [...DRAGONFLY_RECORDS, ...DRAGONFLY_LOSSES],
+    versions: [9],
+    runs: 1500,
+  },
+] as const;
+const NO_CONTEXT = { templates: new Map(), nowMs: 1000, onLoss: () => {} };
 
 /** Splits the file and decodes each value, as an import does. Returns the number of values that could be decoded. */
 async function decodeAll(file: ByteSource): Promise<number> {
@@ -50,7 +72,7 @@ async function decodeAll(file: ByteSource): Promise<number> {
   for (let record = finishSteps(reader.next()); record.kind !== "end"; record = finishSteps(reader.next())) {
     if (record.kind !== "key") continue;
     try {
-      if (record.layout.kind !== "stream") Array.from(readValuePieces(file, record, templates));
+      if (record.layout.kind !== "stream") Array.from(readValuePieces(file, record, { ...NO_CONTEXT, templates }));
       else {
         const stream = readFileStream(new FileCursor(file, record.valueStart, 64), record.layout.version);
         const walks = stream.groups.flatMap((group) => [group.pendingIds(), group.consumers(), group.claims()]);
@@ -71,13 +93,14 @@ test("the undamaged sample RDB file is read completely", async () => {
   expect(await decodeAll(inMemory(WHOLE))).toBe(keyCount);
 });
 
-test("wherever an RDB file is truncated, the error gives that offset", async () => {
-  for (let size = 0; size < WHOLE.length; size++) {
-    const damage = await survey(WHOLE.subarray(0, size)).then(
+test.each(PRODUCTS)("wherever an RDB file of $name is truncated, the error gives that offset", async (product) => {
+  const whole = rdbFile(product.versions[0], [product.head, product.records]);
+  for (let size = 0; size < whole.length; size++) {
+    const damage = await survey(whole.subarray(0, size)).then(
       (found) => found.damage,
       (error: Error) => error.message,
     );
-    expect(damage).toMatch(new RegExp(`^is truncated.*: it ends at offset ${size}\\b`));
+    expect(damage).toMatch(new RegExp(`^(\\(saved by Dragonfly\\) )?is truncated.*: it ends at offset ${size}\\b`));
   }
 });
 
@@ -93,40 +116,58 @@ test(`a changed byte in an RDB file is always detected (seed ${SEED})`, async ()
   }
 });
 
-test(`corrupt RDB records cause only the parser's own errors (seed ${SEED})`, async () => {
-  const random = new Prng(SEED);
-  const pick = <Item>(items: readonly Item[]) => items[random.nextBelow(items.length)] as Item;
-  const revealing = [
-    "00",
-    "3f",
-    "7f",
-    "80ffffffff",
-    "81ffffffffffffffff",
-    "810000000100000000",
-    "c3",
-    "c30180ffffffff",
-    "fe",
-    "ff",
-  ];
-  const outcomes = new Set<string>();
-  for (let run = 0; run < budget(6000); run++) {
-    let body = bytesOf([pick(RECORDS), pick(RECORDS)]);
-    for (let left = 1 + random.nextBelow(3); left > 0; left--) {
-      const at = random.nextBelow(body.length);
-      const inserted = pick([pick(revealing), Buffer.of(random.nextBelow(256)), Buffer.of(random.nextBelow(40)), ""]);
-      body = bytesOf([body.subarray(0, at), inserted, body.subarray(at + random.nextBelow(2))]);
-    }
-    const file = rdbFile(pick([8, 15, 15, 17, 80]), body);
-    await decodeAll(inMemory(file)).then(
-      () => outcomes.add("read"),
-      (error: unknown) => {
-        if (!(error instanceof DamagedFile)) throw new Error(`in ${file.toString("hex")}`, { cause: error });
-        outcomes.add("damaged");
-      },
-    );
-  }
-  expect([...outcomes].sort()).toEqual(["damaged", "read"]);
+test("only padding may follow the checksum: zeros, or the rest of Dragonfly's last block", async () => {
+  const countLosses = async (...parts: Bytes[]) => {
+    const { damage, losses } = await survey(bytesOf(parts));
+    return damage ?? losses.size;
+  };
+  const zeros = Buffer.alloc(1024 * 1024 + 1);
+  for (const rest of ["00", zeros.subarray(0, 40), zeros]) expect(await countLosses(WHOLE, rest)).toBe(0);
+  for (const rest of ["01", ["01", zeros], [zeros, "01"]]) expect(await countLosses(WHOLE, rest)).toBe(1);
+  const padded = dragonflyFile(dragonflyHead());
+  expect(await countLosses(padded)).toBe(0);
+  for (const rest of ["01", Buffer.alloc(4096, 1)]) expect(await countLosses(padded, rest)).toBe(1);
+  expect(await countLosses(dragonflyFile([aux("redis-ver", "6.2.11"), aux("aof-preamble", "1")]))).toBe(1);
 });
+
+test.each(PRODUCTS)(
+  `corrupt RDB records of $name cause only the parser's own errors (seed ${SEED})`,
+  async (product) => {
+    const records: readonly Bytes[] = product.records;
+    const random = new Prng(SEED);
+    const pick = <Item>(items: readonly Item[]) => items[random.nextBelow(items.length)] as Item;
+    const revealing = [
+      "00",
+      "3f",
+      "7f",
+      "80ffffffff",
+      "81ffffffffffffffff",
+      "810000000100000000",
+      "c3",
+      "c30180ffffffff",
+      "fe",
+      "ff",
+    ];
+    const outcomes = new Set<string>();
+    for (let run = 0; run < budget(product.runs); run++) {
+      let body = bytesOf([pick(records), pick(records)]);
+      for (let left = 1 + random.nextBelow(3); left > 0; left--) {
+        const at = random.nextBelow(body.length);
+        const inserted = pick([pick(revealing), Buffer.of(random.nextBelow(256)), Buffer.of(random.nextBelow(40)), ""]);
+        body = bytesOf([body.subarray(0, at), inserted, body.subarray(at + random.nextBelow(2))]);
+      }
+      const file = rdbFile(pick<number>(product.versions), [product.head, body]);
+      await decodeAll(inMemory(file)).then(
+        () => outcomes.add("read"),
+        (error: unknown) => {
+          if (!(error instanceof DamagedFile)) throw new Error(`in ${file.toString("hex")}`, { cause: error });
+          outcomes.add("damaged");
+        },
+      );
+    }
+    expect([...outcomes].sort()).toEqual(["damaged", "read"]);
+  },
+);
 
 test("a huge collection in an RDB file is read in small pieces", () => {
   const count = 300_000;
@@ -142,7 +183,7 @@ test("a huge collection in an RDB file is read in small pieces", () => {
   const context = { dialect: readDialect(file), templates: new Map(), database: 0 };
   const record = finishSteps(new RecordReader(new FileCursor(watched, HEADER_BYTES), context).next());
   const sizes =
-    record.kind === "key" ? Array.from(readValuePieces(watched, record, new Map()), (piece) => piece.length) : [];
+    record.kind === "key" ? Array.from(readValuePieces(watched, record, NO_CONTEXT), (piece) => piece.length) : [];
   expect([sizes.reduce((sum, size) => sum + size, 0), Math.max(...sizes)]).toEqual([count, 2000]);
   expect(largestRead).toBeLessThan(256 * 1024);
 });

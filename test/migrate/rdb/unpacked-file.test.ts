@@ -31,6 +31,13 @@ test("an RDB file made of several gzip members can be imported, and the import r
   expect([await table.ask("DBSIZE"), await table.ask("GET", "1499")]).toEqual([1500, digestOf("1499")]);
 });
 
+test("zeros may follow the RDB data inside a gzip file, and the gzip data", async () => {
+  const table = await startTable();
+  const padded = (bytes: Buffer) => Buffer.concat([bytes, Buffer.alloc(600_000)]);
+  const path = saveFile(padded(gzipSync(padded(rdbFile(9, key("k", ["00", text("v")]))))));
+  expect([(await importFile(path, table.url)).result, await table.ask("GET", "k")]).toEqual([true, "v"]);
+});
+
 test("an import of a damaged gzip file writes nothing unless --salvage is given", async () => {
   const table = await startTable();
   const half = PACKED.subarray(0, PACKED.length / 2);
