@@ -4,7 +4,7 @@ import { messageOf, OperatingError } from "../../node/base/errors.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import { formatTime } from "../../node/base/text/format-time.ts";
 import type { TableBackup } from "../../node/meta/api/backup-api.ts";
-import type { VerifyQuery } from "../../operator/cli/backup/backup-verbs.ts";
+import type { VerifyQuery, VerifyResult } from "../../operator/cli/backup/backup-verbs.ts";
 import { formatCount, type Output } from "../../operator/cli/output.ts";
 import type { CatalogTable } from "../archive/catalog.ts";
 import { formatSpans, type Spans, subtract, unite } from "../archive/core/spans.ts";
@@ -18,7 +18,16 @@ import { type ArchiveContents, type ArchiveVerbDeps, readContents, spansAsText }
 
 const PROGRESS_INTERVAL_MS = 5000;
 
-type VerifiedTable = CatalogTable & TableVerdict;
+interface VerifiedTable extends CatalogTable, TableVerdict {
+  readonly end: EndCheck;
+}
+
+/**
+ * Whether the table's newest log object was compared with what its cluster has archived.
+ * - `former`: the cluster no longer archives the table, so nobody knows where its log should end.
+ * - `unchecked`: a cluster may know that, but has not said it.
+ */
+type EndCheck = { readonly kind: "checked" | "former" } | { readonly kind: "unchecked"; readonly reason: string };
 
 /** Returns the catalog's problems, plus one for each table that a named backup needs but the archive lacks. */
 function documentProblems({ clusters, problems }: ArchiveContents): ArchiveProblem[] {
@@ -52,7 +61,7 @@ async function askCluster(store: ObjectStore, query: VerifyQuery): Promise<Promi
     if (backup?.url === undefined) return "the cluster has no report from an archiver";
     if (backup.url !== store.label) return `the cluster archives to ${backup.url}`;
     if (clusterId !== (query.clusterId ?? clusterId)) return `the cluster that was asked has the id ${clusterId}`;
-    const isWanted = ({ name, windows }: TableBackup) => windows.length > 0 && name === (query.table ?? name);
+    const isWanted = ({ name }: TableBackup) => name === (query.table ?? name);
     return { clusterId, tables: backup.tables.filter(isWanted) };
   } catch (error) {
     if (!(error instanceof OperatingError)) throw error;
@@ -68,11 +77,25 @@ function isSameTable({ clusterId }: Promised, promised: TableBackup, { table }: 
 function absentTables(promised: Promised, { clusters }: ArchiveContents): ArchiveProblem[] {
   const found = clusters.flatMap(({ tables }) => tables);
   return promised.tables
-    .filter((table) => !found.some((one) => isSameTable(promised, table, one)))
+    .filter((table) => table.windows.length > 0 && !found.some((one) => isSameTable(promised, table, one)))
     .map(({ id, name }) => ({
       key: `${promised.clusterId}/ (table id ${id})`,
       problem: `the cluster has archived the table ${name}, and the archive does not have it`,
     }));
+}
+
+function judgeEnd(answer: Promised | string, archived: CatalogTable & TableVerdict): EndCheck {
+  if (typeof answer === "string") return { kind: "unchecked", reason: answer };
+  const { clusterId, name } = archived.table;
+  if (clusterId !== answer.clusterId) {
+    const remedy = `ask its managers with --manager, or leave it out with --cluster-id ${answer.clusterId}`;
+    return { kind: "unchecked", reason: `the archive also has the cluster ${clusterId}; ${remedy}` };
+  }
+  const promised = answer.tables.find((one) => isSameTable(answer, one, archived));
+  if (promised === undefined) return { kind: "former" };
+  const awaitsFirstCopy = archived.restorable.length === 0 && promised.problem === undefined;
+  if (promised.windows.length > 0 || awaitsFirstCopy) return { kind: "checked" };
+  return { kind: "unchecked", reason: `the archiver has not reported a window of table ${name}; see 'pika status'` };
 }
 
 /**
@@ -98,14 +121,26 @@ async function withLostEnd(
   };
 }
 
-function isIntact({ problemCount, lost, backups }: TableVerdict): boolean {
-  return problemCount === 0 && lost.length === 0 && backups.every(({ isRestorable }) => isRestorable);
+function resultOf({ problemCount, lost, backups, end }: VerifiedTable): VerifyResult {
+  if (problemCount > 0 || lost.length > 0 || backups.some(({ isRestorable }) => !isRestorable)) return "damaged";
+  return end.kind === "unchecked" ? "unknown" : "intact";
 }
+
+/** The words for each result, and the value of `isIntact` in the JSON output. */
+const RESULTS = {
+  intact: { isIntact: true, ofTable: "intact", ofArchive: "The archive is intact." },
+  damaged: { isIntact: false, ofTable: "DAMAGED", ofArchive: "The archive is damaged." },
+  unknown: {
+    isIntact: null,
+    ofTable: "no damage found",
+    ofArchive: "No damage was found, but the check is incomplete.",
+  },
+} as const satisfies Record<VerifyResult, object>;
 
 function printTable(output: Output, verified: VerifiedTable): void {
   const { table, restorable, lost, backups, problems, problemCount } = verified;
   output.line(
-    `Table ${table.name} (cluster ${table.clusterId}, id ${table.id}): ${isIntact(verified) ? "intact" : "DAMAGED"}`,
+    `Table ${table.name} (cluster ${table.clusterId}, id ${table.id}): ${RESULTS[resultOf(verified)].ofTable}`,
   );
   const layout = describeLayout(readLayout(table));
   if (layout !== undefined) output.line(`  ${layout}`);
@@ -113,6 +148,8 @@ function printTable(output: Output, verified: VerifiedTable): void {
   if (problemCount > problems.length)
     output.line(`  and ${formatCount(problemCount - problems.length, "more problem")}`);
   output.line(`  restorable: ${formatSpans(restorable) || "no moment"}`);
+  if (verified.end.kind === "former")
+    output.line("  no longer archived, so the cluster cannot confirm the last moment");
   if (lost.length > 0) output.line(`  NOT restorable: ${formatSpans(lost)}`);
   for (const { name, timeMs, isRestorable } of backups) {
     output.line(`  backup ${name} (${formatTime(timeMs)}): ${isRestorable ? "restorable" : "NOT restorable"}`);
@@ -127,7 +164,8 @@ function asJson(verified: VerifiedTable): object {
     id: table.id,
     ...readLayout(table),
     folder,
-    isIntact: isIntact(verified),
+    isIntact: RESULTS[resultOf(verified)].isIntact,
+    isEndChecked: verified.end.kind === "checked",
     restorable: spansAsText(verified.restorable),
     lost: spansAsText(verified.lost),
     backups: verified.backups.map(({ name, timeMs, isRestorable }) => ({
@@ -141,10 +179,10 @@ function asJson(verified: VerifiedTable): object {
 }
 
 /**
- * Returns whether the archive is intact.
+ * Verifies the archive, and prints what it has found and what it could not check.
  * @throws OperatingError TableNotInArchive for an empty archive, since a wrong URL must not pass as a good backup.
  */
-export async function verifyBackups(query: VerifyQuery, deps: ArchiveVerbDeps): Promise<boolean> {
+export async function verifyBackups(query: VerifyQuery, deps: ArchiveVerbDeps): Promise<VerifyResult> {
   const { output, signal, clock } = deps;
   const store = await openStore(query.location, deps);
   const read = { objectCount: 0, sizeBytes: 0 };
@@ -168,31 +206,30 @@ export async function verifyBackups(query: VerifyQuery, deps: ArchiveVerbDeps): 
     const tables: VerifiedTable[] = [];
     for (const { tables: ofCluster, backups } of contents.clusters) {
       for (const table of ofCluster) {
-        const verdict = await verifyTable(store, { ...table, backups, signal, onRead });
+        const found = { ...table, ...(await verifyTable(store, { ...table, backups, signal, onRead })) };
         const windows = promised.tables.find((one) => isSameTable(promised, one, table))?.windows ?? [];
-        const verified = await withLostEnd(store, { verified: { ...table, ...verdict }, windows, signal });
+        const end = judgeEnd(answer, found);
+        const verified = await withLostEnd(store, { verified: { ...found, end }, windows, signal });
         tables.push(verified);
         if (!query.isJson) printTable(output, verified);
       }
     }
-    const isAllIntact = problems.length === 0 && tables.every(isIntact);
-    const isEndChecked = promised === answer;
+    const reasons = new Set(tables.flatMap(({ end }) => (end.kind === "unchecked" ? end.reason : [])));
+    if (typeof answer === "string") reasons.add(answer);
+    const notChecked = [...reasons].map((reason) => `whether the newest log objects are missing, because ${reason}`);
+    const isEndChecked = notChecked.length === 0;
+    const isDamaged = problems.length > 0 || tables.some((table) => resultOf(table) === "damaged");
+    const result = isDamaged ? "damaged" : isEndChecked ? "intact" : "unknown";
+    const { isIntact, ofArchive } = RESULTS[result];
     if (query.isJson) {
-      const report = {
-        url: store.label,
-        isIntact: isAllIntact,
-        isEndChecked,
-        ...read,
-        tables: tables.map(asJson),
-        problems,
-      };
-      output.line(JSON.stringify(report, null, 2));
-      return isAllIntact;
+      const summary = { url: store.label, isIntact, isEndChecked, notChecked, ...read };
+      output.line(JSON.stringify({ ...summary, tables: tables.map(asJson), problems }, null, 2));
+      return result;
     }
     for (const { key, problem } of problems) output.line(`${key}: ${problem}`);
-    if (!isEndChecked) output.line(`A loss of the newest objects would not show: ${answer}.`);
-    output.line(`Read ${describeRead()}. The archive is ${isAllIntact ? "intact" : "damaged"}.`);
-    return isAllIntact;
+    for (const text of notChecked) output.line(`Not checked: ${text}.`);
+    output.line(`Read ${describeRead()}. ${ofArchive}`);
+    return result;
   } finally {
     output.status("");
     store.close();

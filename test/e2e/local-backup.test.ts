@@ -196,7 +196,8 @@ test("pika down archives a busy client's last write, and the backup commands wor
   await succeed(cluster.down());
   await writing;
   expect(await succeed(cluster.pika("backup", "list"))).toMatch(/first.*kept|kept.*first/s);
-  await succeed(cluster.pika("backup", "verify"));
+  const verified = await cluster.pika("backup", "verify");
+  expect(verified).toMatchObject({ code: 3, stdout: expect.stringContaining("No damage was found") });
   expect(await succeed(cluster.pika("backup", "delete", "first"))).toMatch(/first of cluster \w+ is deleted/);
 
   const target = new ProcessCluster();

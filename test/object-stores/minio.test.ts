@@ -189,7 +189,7 @@ describe.runIf(hasMinio())("backups on MinIO", () => {
       for (const { Key, VersionId } of (await listVersions(bucket)).DeleteMarkers ?? []) {
         await admin.send(new DeleteObjectCommand({ Bucket: bucket.name, Key, VersionId }));
       }
-      await succeed(verify(bucket));
+      expect(await verify(bucket)).toMatchObject({ code: 3, stdout: expect.stringContaining("No damage was found") });
       await cluster.up();
       expect(await cluster.restore("undeleted", { backup: "locked" })).toEqual(contents);
     });
@@ -223,7 +223,13 @@ describe.runIf(hasMinio())("backups on MinIO", () => {
       await succeed(cluster.local.down());
       cluster.local.program = PIKA;
       await cluster.up();
-      await succeed(cluster.local.pika("backup", "verify"));
+      // The result is unknown until the archiver has reported.
+      const verified = await eventually(
+        () => cluster.local.pika("backup", "verify"),
+        ({ code }) => code !== 3,
+        LIMIT_MS,
+      );
+      expect(verified).toMatchObject({ code: 0 });
       expect(await cluster.restore("pruned", {})).toEqual(last);
     });
   });

@@ -249,7 +249,8 @@ describe.runIf(hasCommit(NEWEST_RELEASE, "an upgrade with a backup and a standby
     });
 
     test("is restored from the release's base copy and the log of both versions", async () => {
-      await expectSuccess(run(PIKA, ["backup", "verify", "--url", spare.archiveUrl]));
+      const verified = await run(PIKA, ["backup", "verify", "--url", spare.archiveUrl]);
+      expect(verified).toMatchObject({ code: 3, stdout: expect.stringContaining("No damage was found") });
       await checkRestore("raised", "default", SLOTS);
       await checkRestore("raised", "default", 2 * SLOTS);
       await checkRestore("rolled-back", "default", SLOTS);

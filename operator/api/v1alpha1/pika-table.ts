@@ -288,7 +288,7 @@ export const tableSpec = z
       .enum(["Retain", "Delete"])
       .default("Retain")
       .describe(
-        "Whether to keep or delete the data when the PikaTable is deleted. They are always kept if another PikaTable waits to adopt them.",
+        "Whether to keep or delete the data when the PikaTable is deleted. They are always kept if another PikaTable waits to adopt them. Apply Retain before you rename a PikaTable, because a tool that prunes before it applies would delete the data.",
       ),
   })
   .meta(withRules([...TABLE_SPEC_RULES, ...STANDBY_SPEC_RULES]))

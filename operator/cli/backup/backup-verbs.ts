@@ -41,10 +41,14 @@ export interface VerifyQuery extends ArchiveQuery {
   readonly readStatus?: (() => Promise<ArchiveStatus>) | undefined;
 }
 
+/** `unknown` means that no damage was found, but that a part of the check was not possible. */
+export type VerifyResult = "intact" | "damaged" | "unknown";
+
+const VERIFY_EXIT_CODES = { intact: 0, damaged: 1, unknown: 3 } as const satisfies Record<VerifyResult, number>;
+
 export interface BackupFunctions extends Pick<DeleteVerbDeps, "deleteBackup">, HistoryFunctions {
   readonly listBackups: (query: ArchiveQuery) => Promise<void>;
-  /** Verifies the archive, and returns whether it is intact. */
-  readonly verifyBackups: (query: VerifyQuery) => Promise<boolean>;
+  readonly verifyBackups: (query: VerifyQuery) => Promise<VerifyResult>;
 }
 
 interface BackupVerbDeps extends BackupFunctions, StepDeps {
@@ -78,7 +82,7 @@ export function addBackup(program: Command, deps: BackupVerbDeps): void {
   addQuery("list", "show the tables, restorable windows and named backups in an archive").action(
     async (flags: QueryFlags) => await deps.listBackups(await queryOf(flags)),
   );
-  addQuery("verify", "read an archive and check it; exits with 1 if an object is missing or damaged")
+  addQuery("verify", "read an archive and check it; exits with 1 for damage, and with 3 if no cluster confirms its end")
     .addOption(
       new Option(
         "--manager <url>",
@@ -95,8 +99,8 @@ export function addBackup(program: Command, deps: BackupVerbDeps): void {
       const named = flags.manager.length > 0 ? findManagers(undefined, cluster) : undefined;
       const readStatus = async () => await deps.connectManagers(named ?? findManagers(flags.cluster, cluster)).status();
       const hasCluster = named !== undefined || flags.url === undefined;
-      if (!(await deps.verifyBackups({ ...(await queryOf(flags)), ...(hasCluster && { readStatus }) })))
-        deps.setExitCode(1);
+      const result = await deps.verifyBackups({ ...(await queryOf(flags)), ...(hasCluster && { readStatus }) });
+      deps.setExitCode(VERIFY_EXIT_CODES[result]);
     });
   addHistory(group, deps);
 }

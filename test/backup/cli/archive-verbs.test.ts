@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import { expect, test } from "vitest";
 import { listBackups } from "../../../backup/cli/list-backups.ts";
 import { verifyBackups } from "../../../backup/cli/verify-backups.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
 import type { TableBackup } from "../../../node/meta/api/backup-api.ts";
 import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
 import type { VerifyQuery } from "../../../operator/cli/backup/backup-verbs.ts";
@@ -59,15 +60,17 @@ test("verify uses the cluster's status to detect that the newest log objects or 
   const { archive } = await fourHours();
   const { key } = await archive.passHour();
   const promised = [{ id: archive.table.id, name: "orders", windows: [...archive.first.log.windows] }];
-  expect((await runVerb(verifyBackups, archive, { promised })).result).toBe(true);
+  expect((await runVerb(verifyBackups, archive, { promised })).result).toBe("intact");
   archive.store.objects.delete(key);
   expect(await runVerb(verifyBackups, archive, { promised })).toEqual({
-    result: false,
+    result: "damaged",
     text: expect.stringMatching(/log\/: the newest log objects are missing.*NOT restorable: 2026-01-01T04:00/s),
   });
   expect(await runVerb(verifyBackups, archive, { readStatus: undefined })).toEqual({
-    result: true,
-    text: expect.stringContaining("A loss of the newest objects would not show: no cluster was asked"),
+    result: "unknown",
+    text: expect.stringContaining(
+      "Not checked: whether the newest log objects are missing, because no cluster was asked",
+    ),
   });
   for (const one of archive.keys(/./)) archive.store.objects.delete(one);
   expect((await runVerb(verifyBackups, archive, { promised })).text).toContain("has archived the table orders");
@@ -132,15 +135,37 @@ test("list and verify show ranges and ordered keys, and JSON has every split key
   }
 });
 
+test("verify does not call an archive intact whose end no cluster has confirmed", async () => {
+  const { archive } = await fourHours();
+  const orders = { id: archive.table.id, name: "orders", windows: [...archive.first.log.windows] };
+  const expectUnknown = async (query: Parameters<typeof runVerb>[2], reason: string) => {
+    const { result, text } = await runVerb(verifyBackups, archive, query);
+    expect([result, text]).toEqual(["unknown", expect.stringContaining(reason)]);
+    expect(text).not.toContain("is intact");
+    const json = JSON.parse((await runVerb(verifyBackups, archive, { ...query, isJson: true })).text);
+    expect(json).toMatchObject({ isIntact: null, isEndChecked: false, notChecked: [expect.stringContaining(reason)] });
+  };
+  await expectUnknown({ readStatus: undefined }, "no cluster was asked");
+  await expectUnknown({ readStatus: () => Promise.reject(new OperatingError("Down", "no answer")) }, "no answer");
+  await expectUnknown({ promised: [{ ...orders, windows: [] }] }, "has not reported a window of table orders");
+  await new ModelArchive({ clusterId: "d".repeat(32) }, archive.store).passHour();
+  await expectUnknown({ promised: [orders] }, "also has the cluster ddd");
+  const own = await runVerb(verifyBackups, archive, { promised: [orders], clusterId: archive.table.clusterId });
+  expect(own.result).toBe("intact");
+});
+
 test("verify passes an intact archive", async () => {
-  const { result, text } = await runVerb(verifyBackups, (await fourHours()).archive);
-  expect(result).toBe(true);
+  const { archive } = await fourHours();
+  const promised = [{ id: archive.table.id, name: "orders", windows: [...archive.first.log.windows] }];
+  const { result, text } = await runVerb(verifyBackups, archive, { promised });
+  expect(result).toBe("intact");
   expect(text.replaceAll(/:00:00\.\d{3}Z/g, "").split("\n")).toEqual([
     "Table orders (cluster C, id 1): intact",
     "  restorable: 2026-01-01T01 to 2026-01-01T04",
     "  backup nightly (2026-01-01T03): restorable",
     "Table users (cluster C, id 2): intact",
     "  restorable: no moment",
+    "  no longer archived, so the cluster cannot confirm the last moment",
     "Read 8 objects (…). The archive is intact.",
     "",
   ]);
@@ -149,8 +174,9 @@ test("verify passes an intact archive", async () => {
 test("verify reports where a log object is missing, and which times are still restorable", async () => {
   const { archive, secondKey } = await fourHours();
   archive.store.objects.delete(secondKey);
-  const { result, text } = await runVerb(verifyBackups, archive, { table: "orders" });
-  expect(result).toBe(false);
+  const promised = [{ id: archive.table.id, name: "orders", windows: [...archive.first.log.windows] }];
+  const { result, text } = await runVerb(verifyBackups, archive, { table: "orders", promised });
+  expect(result).toBe("damaged");
   expect(text.replaceAll(/:00:00\.\d{3}Z|\d{14}/g, "").split("\n")).toEqual([
     "Table orders (cluster C, id 1): DAMAGED",
     "  C/1/log/: a log object or base copy before it is missing or damaged, which had entry 2 of slot 0, entry 2 of slot 1",
@@ -169,7 +195,7 @@ test.each([/\/000000$/, /table\.json/, /done\.json/])(
     archive.store.objects.delete(archive.keys(pattern)[0] as string);
     const { result, text } = await runVerb(verifyBackups, archive, { isJson: true });
     const { isIntact, problems, tables } = JSON.parse(text);
-    expect([result, isIntact]).toEqual([false, false]);
+    expect([result, isIntact]).toEqual(["damaged", false]);
     expect([...problems, ...tables[0].problems]).toContainEqual({
       key: expect.stringMatching(pattern),
       problem: "it is missing",

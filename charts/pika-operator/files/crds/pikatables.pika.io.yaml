@@ -867,7 +867,7 @@ spec:
                           maxLength: 253
                 deletionPolicy:
                   type: string
-                  description: Whether to keep or delete the data when the PikaTable is deleted. They are always kept if another PikaTable waits to adopt them.
+                  description: Whether to keep or delete the data when the PikaTable is deleted. They are always kept if another PikaTable waits to adopt them. Apply Retain before you rename a PikaTable, because a tool that prunes before it applies would delete the data.
                   enum:
                     - Retain
                     - Delete

@@ -27,7 +27,7 @@ async function run(line: string): Promise<Record<string, unknown>> {
     processes: [],
     environment: { PIKA_TARGET_PASSWORD: "pw", no_proxy: "near" },
     listBackups: note("query"),
-    verifyBackups: async () => false,
+    verifyBackups: async ({ table }: { table: string }) => table,
     runRestore: note("request"),
     setVariables: note("variables"),
     setExitCode: note("exitCode"),
@@ -78,8 +78,13 @@ test("backup list suggests --url or --cluster if it finds no archive or several"
   expect(await run("backup list --cluster other")).toMatchObject({ query: { location: { url: "file:///a" } } });
 });
 
-test("verify exits with 1 for a damaged archive", async () => {
-  expect(await run("backup verify --url file:///a")).toEqual({ exitCode: 1 });
+test.each([
+  ["intact", 0],
+  ["damaged", 1],
+  ["unknown", 3],
+])("if the result is %s, verify exits with %i", async (result, exitCode) => {
+  // The fake returns the table's name as the result.
+  expect(await run(`backup verify --url file:///a --table ${result}`)).toEqual({ exitCode });
 });
 
 test("restore parses its flags into a request, and --dry-run needs no target URL", async () => {
