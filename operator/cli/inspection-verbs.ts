@@ -135,7 +135,7 @@ export function roleOption(roles: readonly string[], help: string): Option {
 function addLogs(program: Command, finder: ClusterFinder, deps: InspectionDeps): void {
   const command = addVerb(program, "logs", "inspect")
     .description("print the logs of all processes, merged by time")
-    .argument("[process...]", "only these pods or processes, by the names that the output shows")
+    .argument("[process...]", "only these nodes, pods or processes, by the names that the output or the status shows")
     .option("--cluster <name>", finder.nameHelp)
     .option("-f, --follow", "keep printing new lines, also of processes that start later", false)
     .option("--since <when>", "only lines after a time, or of the last 90s, 5m or 2h", parseTimeOption)

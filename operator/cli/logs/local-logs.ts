@@ -2,7 +2,7 @@
 
 import { existsSync, readdirSync } from "node:fs";
 import { open } from "node:fs/promises";
-import { dirname } from "node:path";
+import { basename, dirname } from "node:path";
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import type { StateDirectory } from "../local/state-directory.ts";
 import { splitLines } from "../text-lines.ts";
@@ -27,7 +27,7 @@ export class LocalLogs {
     const files = existsSync(directory) ? readdirSync(directory).filter((file) => file.endsWith(".log")) : [];
     return files.toSorted().map((file) => {
       const name = file.slice(0, -".log".length);
-      const source = this.#known.get(name) ?? new LogFile(name, this.#state.logFile(name), this.#clock);
+      const source = this.#known.get(name) ?? new LogFile(name, this.#state, this.#clock);
       this.#known.set(name, source);
       return source;
     });
@@ -36,6 +36,7 @@ export class LocalLogs {
 
 class LogFile implements LogSource {
   readonly name: string;
+  readonly alias: string | undefined;
   readonly role: string;
   readonly hasMore = true;
   readonly #path: string;
@@ -44,10 +45,11 @@ class LogFile implements LogSource {
   #inode = 0;
   #changedMs = 0;
 
-  constructor(name: string, path: string, clock: Clock) {
+  constructor(name: string, state: StateDirectory, clock: Clock) {
     this.name = name;
     this.role = name.split("-")[0] ?? "";
-    this.#path = path;
+    this.alias = this.role === "node" ? `${basename(state.path)}-nodes-${name.slice("node-".length)}` : undefined;
+    this.#path = state.logFile(name);
     this.#clock = clock;
   }
 

@@ -22,6 +22,8 @@ export interface LogRead {
 export interface LogSource {
   /** The name of the pod or process. For a pod's additional containers, the name is `pod/container`. */
   readonly name: string;
+  /** Another name that selects this log. A local node has the name that `pika status` and the console show. */
+  readonly alias?: string | undefined;
   readonly role: string;
   /**
    * Whether `read` may yield more lines. False once the process has exited and its whole log was read.

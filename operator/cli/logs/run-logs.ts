@@ -76,7 +76,7 @@ export async function runLogs(cluster: Logs, options: LogOptions, deps: LogDeps)
 }
 
 function isNamed(source: LogSource, name: string): boolean {
-  return source.name === name || source.name.startsWith(`${name}/`);
+  return source.name === name || source.alias === name || source.name.startsWith(`${name}/`);
 }
 
 function isChosen(source: LogSource, { names, roles }: LogOptions): boolean {
