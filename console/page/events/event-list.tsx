@@ -1,7 +1,7 @@
 /** Events in a list, under a heading for each day. */
 
 import type { EventView } from "../../api/views.ts";
-import { formatClock, formatDay, formatSpan, formatWhole } from "../core/format.ts";
+import { formatClock, formatDay, formatSpan, formatUntil, formatWhole } from "../core/format.ts";
 import { tableLink } from "../core/route.ts";
 import { Prose } from "../parts/elements.tsx";
 import { Icon } from "../parts/icon.tsx";
@@ -9,6 +9,7 @@ import { NodeLink } from "../parts/node-link.tsx";
 
 export const KINDS: Readonly<Record<EventView["kind"], readonly [one: string, many: string]>> = {
   failover: ["Failover", "Failovers"],
+  handOver: ["Hand-over", "Hand-overs"],
   election: ["Election", "Elections"],
   move: ["Move", "Moves"],
   backup: ["Backup", "Backups"],
@@ -36,8 +37,7 @@ export function EventList({ events, nowMs }: { events: readonly EventView[]; now
 }
 
 function EventRow({ event, nowMs }: { event: EventView; nowMs: number }) {
-  // A planned hand-over also has the kind `failover`. Its severity `info` distinguishes it from a real failover.
-  const isHandOver = event.kind === "failover" && event.severity === "info";
+  const until = formatUntil(event);
   return (
     <li class={`level-${event.severity}`}>
       <time class="muted" dateTime={new Date(event.atMs).toISOString()}>
@@ -47,9 +47,10 @@ function EventRow({ event, nowMs }: { event: EventView; nowMs: number }) {
         <Icon name={event.severity} />
         <span class="unseen">{event.severity}</span>
       </span>
-      <span class="strong">{isHandOver ? "Hand-over" : KINDS[event.kind][0]}</span>
+      <span class="strong">{KINDS[event.kind][0]}</span>
       <p>
-        <Prose text={event.text} /> {event.node !== null && <NodeLink name={event.node} isChip />}
+        <Prose text={event.text} /> {until !== null && <span class="muted">until {until} </span>}
+        {event.node !== null && <NodeLink name={event.node} isChip />}
         {event.tables.slice(0, LINKED_TABLES).map((table) => (
           <a key={table} class="chip" href={tableLink(table)} title={table}>
             {table}

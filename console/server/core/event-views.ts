@@ -7,8 +7,8 @@ import type { Target } from "./snapshot.ts";
 
 const LANES: Readonly<Record<EventKind, EventView["kind"]>> = {
   Failover: "failover",
-  LostWrites: "failover",
-  HandOver: "failover",
+  LostWrites: "node",
+  HandOver: "handOver",
   Election: "election",
   MajorityLost: "election",
   ManagerElected: "election",
@@ -26,6 +26,8 @@ const LANES: Readonly<Record<EventKind, EventView["kind"]>> = {
   Table: "table",
   Quota: "table",
   Eviction: "table",
+  TableFull: "table",
+  TableHasRoom: "table",
   Standby: "table",
   Users: "table",
   RangeTooLarge: "table",
@@ -36,9 +38,10 @@ const LANES: Readonly<Record<EventKind, EventView["kind"]>> = {
 const LANE_BY_KIND = new Map(Object.entries(LANES));
 
 export function describeEvents(events: readonly ClusterEvent[], target: Target): EventView[] {
-  return events.map(({ id, atMs, kind, severity, text, tables, tableCount, node }) => ({
+  return events.map(({ id, atMs, untilMs, kind, severity, text, tables, tableCount, node }) => ({
     id: `${id}-${atMs}`,
     atMs,
+    untilMs,
     kind: LANE_BY_KIND.get(kind) ?? "other",
     severity,
     text: renderCommands(text, target),

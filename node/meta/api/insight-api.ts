@@ -218,6 +218,8 @@ export type EventKind =
   | "Table"
   | "Quota"
   | "Eviction"
+  | "TableFull"
+  | "TableHasRoom"
   | "Users"
   | "Backup"
   | "BackupGap"

@@ -34,6 +34,8 @@ export class Incidents {
   readonly #clock: Clock;
   readonly #onStep: (step: EventStep) => void;
   #incidents: Incident[] = [];
+  /** When followers last took over from each node, by its name. A failover can take several steps, and counts once. */
+  readonly #failoverMs = new Map<string, number>();
 
   constructor(clock: Clock, onStep: (step: EventStep) => void = () => undefined) {
     this.#clock = clock;
@@ -46,19 +48,14 @@ export class Incidents {
   }
 
   noteFailover({ node, slots, tables, missingEntries }: Failover): void {
-    this.failoverCount++;
+    const nowMs = this.#clock.monotonicMs();
+    for (const [name, lastMs] of this.#failoverMs) if (nowMs - lastMs > BURST_MS) this.#failoverMs.delete(name);
+    if (!this.#failoverMs.has(node.name)) this.failoverCount++;
+    this.#failoverMs.set(node.name, nowMs);
     this.missingEntryCount += missingEntries;
-    this.#addNow("Failover", `followers took over ${slots} slots of ${node.name}; ${describeLoss(missingEntries)}`);
-    this.#onStep({
-      kind: "Failover",
-      severity: "warning",
-      node: node.name,
-      tables,
-      counts: { slots, missingEntries },
-      joins: { name: "assigned", withinMs: BURST_MS },
-      text: (tally) =>
-        `followers took over ${slotsOf(tally)} from ${node.name}; ${describeLoss(tally.count("missingEntries"))}`,
-    });
+    const what = `followers took over ${countOf(slots, "slot")} of ${node.name}`;
+    this.#addNow("Failover", `${what}; ${describeLoss(missingEntries)}`);
+    this.#onStep(failoverStep(node.name, tables, { slots, assigned: slots, missingEntries }));
   }
 
   /** Records an election that is not known to be caused by a failure. */
@@ -80,14 +77,7 @@ export class Incidents {
       "Failover",
       `${slots} slots of table ${table} elected new leaders in place of ${node}; no write was lost`,
     );
-    this.#onStep({
-      kind: "Failover",
-      severity: "warning",
-      // Omit the field unless `node` is a valid node name. For an unknown node, the caller passes the text "a former node".
-      node: nodeNameSchema.safeParse(node).data,
-      ...burstOf(table, slots),
-      text: (tally) => `${slotsOf(tally)} elected new leaders in place of ${node}; no write was lost`,
-    });
+    this.#onStep(failoverStep(node, [table], { slots }));
   }
 
   noteLostMajority(table: string, slots: number): void {
@@ -143,6 +133,30 @@ export class Incidents {
     this.#incidents = all.filter((one) => !displaced.includes(one));
     return !displaced.some((one) => one.text === text);
   }
+}
+
+/**
+ * One node's failure is one event, whether the manager has assigned the new leaders or the replicas have elected them.
+ * @param counts `assigned` counts those of the `slots` whose leaders the manager has assigned.
+ */
+function failoverStep(
+  node: string,
+  tables: readonly string[],
+  counts: { readonly slots: number; readonly assigned?: number; readonly missingEntries?: number },
+): EventStep {
+  return {
+    kind: "Failover",
+    severity: "warning",
+    // Omit the field unless `node` is a valid node name. For an unknown node, the caller passes the text "a former node".
+    node: nodeNameSchema.safeParse(node).data,
+    tables,
+    counts,
+    joins: { name: "", withinMs: BURST_MS },
+    text: (tally) =>
+      tally.count("assigned") > 0
+        ? `followers took over ${slotsOf(tally)} from ${node}; ${describeLoss(tally.count("missingEntries"))}`
+        : `${slotsOf(tally)} elected new leaders in place of ${node}; no write was lost`,
+  };
 }
 
 function describeLoss(missingEntries: number): string {

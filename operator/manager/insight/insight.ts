@@ -8,6 +8,7 @@ import type { FailoverView } from "../failover/core/failover.ts";
 import { BackupWatch } from "./backup-watch.ts";
 import { BusyWatch, type BusyWatchDeps } from "./busy-watch.ts";
 import { EvictionWatch, type EvictionWatchDeps } from "./eviction-watch.ts";
+import { FullWatch } from "./full-watch.ts";
 import { NodeWatch } from "./node-watch.ts";
 import { QuestionRelay } from "./question-relay.ts";
 import { type LoadsOf, RangeWatch } from "./range-watch.ts";
@@ -36,6 +37,7 @@ export class Insight {
   lastFindings: readonly PreviousFinding[] = [];
   readonly #deps: InsightDeps;
   readonly #backup: BackupWatch;
+  readonly #full: FullWatch;
   #backupWatchedMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: InsightDeps) {
@@ -46,17 +48,19 @@ export class Insight {
     this.nodes = new NodeWatch(this.timeline, this.busy, deps.mayBeAlive);
     this.ranges = new RangeWatch(this.timeline, deps.loadsOf);
     this.evictions = new EvictionWatch(this.timeline, deps);
+    this.#full = new FullWatch(this.timeline, deps.quotasOf);
     this.#backup = new BackupWatch(this.timeline);
   }
 
   /**
-   * Checks the nodes, ranges, evictions and backup for changes, and adds them to the time line as events.
+   * Checks the nodes, ranges, quotas and backup for changes, and adds them to the time line as events.
    * Then saves the time line if that is due. Called on every planning pass.
    */
   watch(state: ClusterState, view: FailoverView): void {
     this.nodes.watch(state, view);
     this.ranges.watch(state, view);
     this.evictions.watch(state);
+    this.#full.watch(state, view);
     if (view.nowMs - this.#backupWatchedMs >= BACKUP_WATCH_MS) {
       this.#backupWatchedMs = view.nowMs;
       this.#backup.watch(this.#deps.backupOf(state));

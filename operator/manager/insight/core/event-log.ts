@@ -23,6 +23,8 @@ export interface Tally {
   readonly tables: string;
   /** Returns the sum of `counts[name]` over all occurrences that were merged into the event. */
   count(name: string): number;
+  /** Returns the distinct elements of `names[list]` over those occurrences, in the order of their first mention. */
+  names(list: string): string[];
 }
 
 export interface EventStep {
@@ -36,11 +38,13 @@ export interface EventStep {
   readonly atMs?: number;
   readonly text: string | ((tally: Tally) => string);
   readonly counts?: Readonly<Record<string, number>>;
+  readonly names?: Readonly<Record<string, readonly string[]>>;
   /**
    * Merges this occurrence into the last event with the same kind, node and `name`,
-   * if that event was last updated at most `withinMs` ago.
+   * if that event is still open. This occurrence then keeps it open for `withinMs`.
+   * With `endsAtProblem`, a new warning or error closes it earlier, so that what follows a problem is listed after it.
    */
-  readonly joins?: { readonly name: string; readonly withinMs: number };
+  readonly joins?: { readonly name: string; readonly withinMs: number; readonly endsAtProblem?: boolean };
   /**
    * If the event repeats, its first `count` occurrences are recorded separately, with this `text`.
    * Later occurrences are merged into one event, as `joins` specifies.
@@ -57,8 +61,10 @@ interface OpenEvent {
   readonly id: number | undefined;
   readonly stepCount: number;
   readonly counts: Map<string, number>;
+  readonly names: Map<string, Set<string>>;
   readonly tables: Set<string>;
   readonly untilMs: number;
+  readonly endsAtProblem: boolean;
 }
 
 export class EventLog {
@@ -93,14 +99,19 @@ export class EventLog {
     const first = open?.id === undefined ? undefined : this.#events.get(open.id);
     const stepCount = (open?.stepCount ?? 0) + 1;
     const ownText = step.separate && stepCount <= step.separate.count ? step.separate.text : undefined;
-    const { counts, tables } = (first && open) || { counts: new Map<string, number>(), tables: new Set<string>() };
+    const { counts, names, tables } = (first && open) || emptyTotals();
     for (const [figure, count] of Object.entries(step.counts ?? {}))
       counts.set(figure, count + (counts.get(figure) ?? 0));
+    for (const [list, added] of Object.entries(step.names ?? {})) {
+      const known = names.getOrInsert(list, new Set());
+      for (const one of added) known.add(one);
+    }
     for (const table of step.tables ?? []) tables.add(table);
     const named = tables.values().take(MAX_EVENT_TABLES).toArray();
     const tally: Tally = {
       tables: tables.size === 1 ? `table ${named[0]}` : `${tables.size} tables`,
       count: (figure) => counts.get(figure) ?? 0,
+      names: (list) => [...(names.get(list) ?? [])],
     };
     const text = (ownText ?? (typeof step.text === "string" ? step.text : step.text(tally))).slice(0, MAX_TEXT_LENGTH);
     if (step.atMs !== undefined && this.#events.values().some((one) => one.atMs === atMs && one.text === text))
@@ -110,9 +121,11 @@ export class EventLog {
     const place = { ...(node !== undefined && { node }), ...(slot !== undefined && { slot }) };
     const subject = { ...place, tables: named, tableCount: tables.size };
     this.#events.set(id, { id, ...times, kind, severity, ...subject, text });
+    if (first === undefined && severity !== "info")
+      for (const [other, { endsAtProblem }] of this.#open) if (endsAtProblem) this.#open.delete(other);
     if (joins !== undefined) {
-      const untilMs = nowMs + joins.withinMs;
-      this.#open.set(name, { id: ownText === undefined ? id : undefined, stepCount, counts, tables, untilMs });
+      const end = { untilMs: nowMs + joins.withinMs, endsAtProblem: joins.endsAtProblem ?? false };
+      this.#open.set(name, { id: ownText === undefined ? id : undefined, stepCount, counts, names, tables, ...end });
     }
     return { page: pageOf(id), isNew: first === undefined };
   }
@@ -134,6 +147,10 @@ export class EventLog {
     }
     return this.#nextId++;
   }
+}
+
+function emptyTotals(): Pick<OpenEvent, "counts" | "names" | "tables"> {
+  return { counts: new Map(), names: new Map(), tables: new Set() };
 }
 
 function pageOf(id: number): number {

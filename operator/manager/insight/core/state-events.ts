@@ -5,30 +5,25 @@
 
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { listDeclared, listDynamic } from "../../../../node/meta/tables/table-users.ts";
-import type { SlotAssignment, TopologyTable } from "../../../../node/meta/topology/topology.ts";
+import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import { countOf } from "../../../diagnosis/wording.ts";
 import type { ClusterState } from "../../core/cluster-state.ts";
 import { leaderNodeOf } from "../../core/slot-changes.ts";
-import { nodeOf } from "../../core/together.ts";
 import { findLoadEvents } from "../../leader-load/core/load-events.ts";
 import { holdingsOf } from "../../moves/core/holdings.ts";
 import { isBeingReplaced, replaceAfterSecondsOf } from "../../replacement/core/replacement-marks.ts";
 import { findStandbyEvents } from "../../standby/core/standby-events.ts";
 import type { EventStep, Tally } from "./event-log.ts";
+import { findMoveEvents } from "./move-events.ts";
 import { describeLoginChange, describePriorityChange, describeQuotaChange } from "./table-changes.ts";
 
 const BURST_MS = 10_000;
-/** Moves within this time of each other are merged into one event. Copying a slot may take minutes. */
-const MOVES_MS = 5 * 60_000;
 /**
  * In a burst of quota changes, user changes or restore failures, this many get their own time line event.
  * The rest are merged, because a script can cause thousands.
  */
 const SEPARATE_CHANGES = 16;
 const CHANGES_MS = 60_000;
-const MOVE_FIGURES = ["started", "finished", "rolled back"] as const;
-
-type SlotFigure = (typeof MOVE_FIGURES)[number] | "handed";
 
 export function findStateEvents(before: ClusterState, after: ClusterState): EventStep[] {
   // A rebuild of the metadata causes no events, because it only recovers existing nodes and tables.
@@ -38,7 +33,9 @@ export function findStateEvents(before: ClusterState, after: ClusterState): Even
     ...(before.tables === after.tables ? [] : tableSteps(before, after)),
     ...moveRequestSteps(before, after),
     ...findLoadEvents(before, after),
-    ...(before.assignments === after.assignments ? [] : slotSteps(before, after)),
+    ...(before.assignments === after.assignments
+      ? []
+      : [...handOverSteps(before, after), ...findMoveEvents(before, after)]),
     ...(before.backups === after.backups ? [] : backupSteps(before, after)),
   ];
 }
@@ -145,59 +142,29 @@ function* moveRequestSteps(before: ClusterState, after: ClusterState): Iterable<
   yield { kind: "Move", text: wish === "rebalance" ? "a rebalance was requested" : "the moves were cancelled" };
 }
 
-function* slotSteps(before: ClusterState, after: ClusterState): Iterable<EventStep> {
-  const emptied = new Set<NodeId>();
+function* handOverSteps(before: ClusterState, after: ClusterState): Iterable<EventStep> {
   for (const [id, slots] of after.assignments) {
     const old = before.assignments.get(id);
     if (old === undefined || old === slots) continue;
     const tables = [after.tables.get(id)?.table.name ?? ""];
-    for (const [from, { handed, ...moves }] of countChanges(old, slots)) {
+    const handed = old.filter(({ successor }, index) => {
+      const slot = slots[index];
+      return successor !== undefined && slot !== old[index] && slot?.replicas[slot.leader]?.id === successor;
+    });
+    for (const [from, { length }] of Map.groupBy(handed, leaderNodeOf)) {
+      if (from === undefined) continue;
       const node = before.nodes.get(from)?.node.name;
-      if (moves.finished && after.nodes.get(from)?.node.state === "draining") emptied.add(from);
-      if (handed !== undefined) {
-        const text = (tally: Tally) =>
-          `${node} handed over ${countOf(tally.count("handed"), "slot")} of ${tally.tables}`;
-        yield { kind: "HandOver", node, tables, counts: { handed }, joins: { name: "", withinMs: BURST_MS }, text };
-      }
-      if (Object.keys(moves).length > 0) {
-        const text = (tally: Tally) => `moves of ${tally.tables} off ${node}: ${describeMoves(tally)}`;
-        yield { kind: "Move", node, tables, counts: moves, joins: { name: "slots", withinMs: MOVES_MS }, text };
-      }
+      const text = (tally: Tally) => `${node} handed over ${countOf(tally.count("slots"), "slot")} of ${tally.tables}`;
+      yield {
+        kind: "HandOver",
+        node,
+        tables,
+        counts: { slots: length },
+        joins: { name: "", withinMs: BURST_MS },
+        text,
+      };
     }
   }
-  for (const id of emptied) {
-    const node = after.nodes.get(id)?.node.name;
-    if (holdingsOf(after, id).length === 0) yield { kind: "Drain", node, text: `${node} is drained` };
-  }
-}
-
-/** Counts hand-overs and moves, grouped by the node that gives up the slot or the replica. */
-function countChanges(
-  before: readonly SlotAssignment[],
-  after: readonly SlotAssignment[],
-): Map<NodeId, Partial<Record<SlotFigure, number>>> {
-  const changes = new Map<NodeId, Partial<Record<SlotFigure, number>>>();
-  const count = (node: NodeId | undefined, figure: SlotFigure): void => {
-    if (node === undefined) return;
-    const counts = changes.getOrInsert(node, {});
-    counts[figure] = (counts[figure] ?? 0) + 1;
-  };
-  for (let index = 0; index < after.length; index++) {
-    const [old, slot] = [before[index], after[index] as SlotAssignment];
-    if (old === undefined || old === slot) continue;
-    if (old.successor !== undefined && slot.replicas[slot.leader]?.id === old.successor)
-      count(leaderNodeOf(old), "handed");
-    const [wasFrom, from] = [old.move?.from, slot.move?.from];
-    if (wasFrom === from) continue;
-    if (wasFrom !== undefined)
-      count(nodeOf(old, wasFrom), nodeOf(slot, wasFrom) === undefined ? "finished" : "rolled back");
-    if (from !== undefined) count(nodeOf(slot, from), "started");
-  }
-  return changes;
-}
-
-function describeMoves({ count }: Tally): string {
-  return MOVE_FIGURES.flatMap((figure) => (count(figure) > 0 ? [`${count(figure)} ${figure}`] : [])).join(", ");
 }
 
 function* backupSteps(before: ClusterState, after: ClusterState): Iterable<EventStep> {

@@ -8,6 +8,9 @@ test.each([
   ["Quota", "table"],
   ["Users", "table"],
   ["NodeBusy", "node"],
+  ["Failover", "failover"],
+  ["HandOver", "handOver"],
+  ["LostWrites", "node"],
   ["OfALaterVersion", "other"],
 ])("the time line files an event of kind %s under %s", (kind, lane) => {
   const event = { id: 1, atMs: 1, kind, severity: "info" as const, tables: ["orders"], tableCount: 1, text: "changed" };

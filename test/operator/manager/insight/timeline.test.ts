@@ -1,6 +1,7 @@
 /** Tests the event timeline of a leading manager, with scripted nodes. */
 
 import { expect, test } from "vitest";
+import { present } from "../../../../node/base/assert.ts";
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
 import type { BackupStatus } from "../../../../node/meta/api/backup-api.ts";
 import { eventsReplySchema } from "../../../../node/meta/api/insight-api.ts";
@@ -49,10 +50,81 @@ test("a drain of many slots produces only a few events", async () => {
   const events = (await readEvents(play)).filter((text) => text.includes("demo-nodes-2"));
   expect(events).toEqual([
     "Drain: demo-nodes-2 began to drain",
-    `Move: moves of table t off demo-nodes-2: ${held} started, ${held} finished`,
+    expect.stringMatching(`^Move: ${held} moves started, ${held} finished: slots t/.* more from demo-nodes-2 to demo-`),
     expect.stringMatching(/^HandOver: demo-nodes-2 handed over \d slots of table t$/),
     "Drain: demo-nodes-2 is drained",
   ]);
+});
+
+/** Moves a follower of a slot from node 0 to node 3, and returns the slot's name. */
+async function moveOne(play: ScriptedNodes): Promise<string> {
+  const [from, to] = [play.node(0).nodeId, play.node(3).nodeId];
+  const slot = play.slots.findIndex(
+    ({ replicas, leader }) =>
+      replicas.some(({ node }, i) => node === from && i !== leader) && replicas.every(({ node }) => node !== to),
+  );
+  await play.post(`/v1/tables/t/slots/${slot}/move`, { from, to });
+  return `t/${slot}`;
+}
+
+test("a move's event lasts as long as the move, and a move after a failover gets its own", async () => {
+  const play = await ScriptedNodes.start(
+    4,
+    { slots: 32 },
+    { placement: { rebalance: "Manual", bandwidthMiBps: 64, maxConcurrentMoves: 4 } },
+  );
+  const finishMoves = async () => {
+    while (play.slots.some(({ move }) => move !== undefined)) await play.pass(500);
+  };
+  play.node(3).copying = { copiedBytes: 1 };
+  const first = await moveOne(play);
+  await play.pass(12_000);
+  play.node(3).copying = undefined;
+  await finishMoves();
+  play.node(1).pulse = "gone";
+  await play.pass(3000);
+  play.node(1).pulse = "running";
+  await play.pass(1000);
+  const second = await moveOne(play);
+  await finishMoves();
+  const { events } = eventsReplySchema.parse(await play.get("/v1/events"));
+  const shown = events.filter(({ kind }) => kind === "Move" || kind === "Failover").toReversed();
+  expect(shown).toMatchObject([
+    { text: `1 move started, 1 finished: slot ${first} from demo-nodes-0 to demo-nodes-3` },
+    { kind: "Failover" },
+    { text: `1 move started, 1 finished: slot ${second} from demo-nodes-0 to demo-nodes-3` },
+  ]);
+  expect(Number(shown[0]?.untilMs) - Number(shown[0]?.atMs)).toBeGreaterThanOrEqual(12_000);
+});
+
+test("a node's failure counts once, even if it takes several steps and concerns tables of both kinds", async () => {
+  const play = await ScriptedNodes.start(2);
+  await play.pass(100);
+  const { incidents } = play.session;
+  const { node } = present(play.state.nodes.get(play.node(0).nodeId), "a node");
+  incidents.noteElectedFailover({ table: "c", node: node.name, slots: 1 });
+  for (const slots of [1, 2]) incidents.noteFailover({ node, slots, tables: ["t"], missingEntries: 0 });
+  expect(incidents.failoverCount).toBe(1);
+  expect(await readEvents(play)).toEqual([
+    "Failover: followers took over 4 slots of 2 tables from demo-nodes-0; no acknowledged write is known to be missing",
+  ]);
+});
+
+test("a table that becomes full has one event, despite brief room and a new manager", async () => {
+  const play = await ScriptedNodes.onMachines(["a", "b"], { quota: { maxBytes: 2 ** 20 } });
+  const report = async (isFull: boolean, durationMs: number) => {
+    const quotas = [{ table: tableId(1), isFull, isThrottled: false, opsPerSecond: 0, evictedKeys: 0 }];
+    Object.assign(play.node(1).health, { quotas });
+    await play.pass(durationMs);
+    return (await readEvents(play)).filter((text) => text.startsWith("Table"));
+  };
+  const full = "TableFull: table t is full at its quota of 1 MiB, so writes that grow it get OOM";
+  play.stepMs = 250;
+  expect(await report(false, 1500)).toEqual([]);
+  for (const isFull of [true, false, true]) expect(await report(isFull, 2000)).toEqual([full]);
+  await play.elect();
+  expect(await report(true, 2000)).toEqual([full]);
+  expect(await report(false, 62_000)).toEqual([full, "TableHasRoom: table t has had room for a minute"]);
 });
 
 test("a manager that was stalled itself does not report nodes as down", async () => {
