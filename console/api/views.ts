@@ -158,8 +158,8 @@ export interface TableRow {
   readonly replicas: number;
   readonly keys: number;
   readonly bytes: number;
-  /** The prefix for `keys` and `bytes`: `~` if the table has `keyCount: Approximate`, so that both can be too high. */
-  readonly countMark: "~" | "";
+  /** The prefix for `keys` and `bytes`: `≥` if some slots are not reported, and `~` if the table has `keyCount: Approximate`. */
+  readonly countMark: `${"≥" | ""}${"~" | ""}`;
   readonly opsPerSecond: number | null;
   readonly errorsPerSecond: number | null;
   readonly p99Ms: number | null;
@@ -418,7 +418,9 @@ export interface EventView {
   /** Stays the same from one reply to the next. */
   readonly id: string;
   readonly atMs: number;
-  readonly kind: "failover" | "election" | "move" | "backup" | "node" | "table" | "other";
+  /** When the last of its steps happened. Absent if the event is a single moment. */
+  readonly untilMs?: number | undefined;
+  readonly kind: "failover" | "handOver" | "election" | "move" | "backup" | "node" | "table" | "other";
   readonly severity: Severity;
   readonly text: string;
   /** The first few of the `tableCount` tables that the event concerns. */
@@ -428,8 +430,8 @@ export interface EventView {
 }
 
 export interface EventsView extends Frame {
-  /** Newest first. */
-  readonly events: readonly EventView[];
+  /** Newest first. null: not reported. */
+  readonly events: readonly EventView[] | null;
 }
 
 /** How many slots of one table a node holds. A replica that is still being copied counts in `follows`. */

@@ -120,9 +120,7 @@ function View() {
         </Loaded>
       );
     case "tables":
-      return (
-        <Loaded<Overview> path="/api/overview">{(view) => <TableList tables={view.tables} pageSize={50} />}</Loaded>
-      );
+      return <Loaded<Overview> path="/api/overview">{(view) => <TableList view={view} pageSize={50} />}</Loaded>;
     case "events":
       return <Loaded<EventsView> path="/api/events">{(view) => <EventsPage view={view} />}</Loaded>;
     case "overview":

@@ -16,6 +16,7 @@ import type {
 import type { NodeReply, TableReply } from "../../node/meta/api/manager-api.ts";
 import type { RangesReply } from "../../node/meta/api/ranges-api.ts";
 import type { UsersReply } from "../../node/meta/api/users-api.ts";
+import { PARTIAL_COUNT_NOTE } from "../../node/meta/tables/key-count.ts";
 import { isAtRest } from "../../operator/cli/steps/move-wait.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import type {
@@ -158,7 +159,8 @@ export class ClusterViews {
   async events(): Promise<EventsView> {
     const { target } = this.#options;
     const [{ frame }, reading] = await Promise.all([this.#observe(), this.#events.read()]);
-    return { ...frame(gapOf("events", reading)), events: describeEvents(reading.last?.value.events ?? [], target) };
+    const events = reading.last ? describeEvents(reading.last.value.events, target) : null;
+    return { ...frame(gapOf("events", reading)), events };
   }
 
   /** Expires the cached answers. Call it after an action, so that the next view shows the action's effect. */
@@ -181,6 +183,7 @@ export class ClusterViews {
     const outage = failure ? describeOutage(failure, last?.atMs, target) : null;
     const frame = (...gaps: Gap[]): Frame => {
       const limitations = outage ? [] : explainGaps([gapOf("latency and traffic by table", live), ...gaps]);
+      if (snapshot?.tables.some(({ isCountPartial }) => isCountPartial)) limitations.push(`${PARTIAL_COUNT_NOTE}.`);
       return { nowMs, cluster, outage, limitations };
     };
     return { snapshot, frame };

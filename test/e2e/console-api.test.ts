@@ -73,7 +73,7 @@ test("pika console serves the built page, escapes binary keys, and can run a han
     .poll(async () => (await client.preview({ kind: "handOver", node: first ?? "" })).steps)
     .toEqual([`${first} → ${second}: 4 leaders`]);
   await handOverAndBack(client, first ?? "");
-  await client.until<EventsView>(({ events }) => events.some(({ kind }) => kind === "failover"), "/api/events");
+  await client.until<EventsView>(({ events }) => (events ?? []).some(({ kind }) => kind === "handOver"), "/api/events");
   expect(await served.stop()).toBe(0);
 });
 

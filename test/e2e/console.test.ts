@@ -298,6 +298,14 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     const events = cardOf(page, "Time line").getByRole("listitem");
     await events.filter({ hasText: "shop-nodes-2" }).first().waitFor();
     expect(await events.filter({ hasNotText: "Failover" }).count()).toBe(0);
+
+    await visit("events");
+    const lane = (name: string) => page.locator(".strip-lane").filter({ hasText: name }).locator(".number");
+    await expect.poll(() => lane("Hand-overs").textContent()).toMatch(/^[1-9]/);
+    expect(await lane("Failovers").textContent()).toBe("1");
+    await events.filter({ hasText: /1 move started, 1 rolled back: slot media\/0 from \S+ to shop-nodes-/ }).waitFor();
+    const logs = await ground.cluster.pika("logs", "shop-nodes-2");
+    expect(logs).toMatchObject({ code: 0, stdout: expect.stringContaining(" node-2 ") });
   });
 
   test("shows an alert when its server stops, and keeps the last data on screen", async () => {

@@ -1,6 +1,8 @@
 /** Formats figures and times for display. An unknown figure is shown as a dash, never as zero. */
 
+import { pluralize } from "../../../node/base/text/count-of.ts";
 import { formatBytes as formatKnownBytes } from "../../../node/base/text/format-bytes.ts";
+import { formatShare as formatKnownShare } from "../../../node/base/text/format-share.ts";
 
 const UNKNOWN = "–";
 /** The text for an unknown figure, where there is room for more than a dash. */
@@ -41,10 +43,13 @@ export function formatLatency(ms: number | null): string {
   return ms < 999.5 ? `${threeDigits(ms)} ms` : `${threeDigits(ms / 1000)} s`;
 }
 
-/** Formats a share as a percentage. It rounds down, so that 99.9% is not shown as 100%. */
 export function formatShare(share: number | null): string {
-  if (share === null) return UNKNOWN;
-  return share > 0 && share < 0.01 ? "<1%" : `${Math.floor(share * 100 + 1e-9)}%`;
+  return share === null ? UNKNOWN : formatKnownShare(share);
+}
+
+/** Formats a key count and a size, each with the mark that says how exact it is. */
+export function formatUsage({ keys, bytes, countMark }: { keys: number; bytes: number; countMark: string }): string[] {
+  return [`${countMark}${formatCount(keys)} ${pluralize(keys, "key")}`, countMark + formatBytes(bytes)];
 }
 
 export function formatSpan(ms: number): string {
@@ -71,12 +76,18 @@ export function formatMoment(timeMs: number): string {
   return `${DATE.format(timeMs)}, ${CLOCK.format(timeMs)}`;
 }
 
-export function countOf(count: number, noun: string, plural = `${noun}s`): string {
-  return `${formatWhole(count)} ${count === 1 ? noun : plural}`;
+/** Formats the end of a span of time, with its date if that differs from the start's. Null if the span is within one second. */
+export function formatUntil({ atMs, untilMs = atMs }: { atMs: number; untilMs?: number | undefined }): string | null {
+  if (formatDay(untilMs) !== formatDay(atMs)) return formatMoment(untilMs);
+  return formatClock(untilMs) === formatClock(atMs) ? null : formatClock(untilMs);
+}
+
+export function countOf(count: number, noun: string, plural?: string): string {
+  return `${formatWhole(count)} ${pluralize(count, noun, plural)}`;
 }
 
 export function formatEntries(count: number): string {
-  return countOf(count, "entry", "entries");
+  return countOf(count, "entry");
 }
 
 export function capitalize(text: string): string {

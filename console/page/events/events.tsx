@@ -1,5 +1,5 @@
 /**
- * The events page: a time line of failovers, elections, moves, backups, and changes to nodes and tables.
+ * The events page: a time line of failovers, hand-overs, elections, moves, backups, and changes to nodes and tables.
  * Its filters are kept in the URL.
  */
 
@@ -20,6 +20,15 @@ const MARK_PIXELS = 13;
 const NO_FILTERS = { kind: "", table: "", node: "", level: "", q: "" };
 
 export function EventsPage({ view: { events, nowMs } }: { view: EventsView }) {
+  if (events !== null) return <Timeline events={events} nowMs={nowMs} />;
+  return (
+    <Card title="Time line">
+      <Empty title="The events are not known">The managers have not reported them.</Empty>
+    </Card>
+  );
+}
+
+function Timeline({ events, nowMs }: { events: readonly EventView[]; nowMs: number }) {
   const { params } = route.value;
   const matching = filterEvents(events, params);
   const { shown, pager } = usePages(matching, 50, JSON.stringify(params));

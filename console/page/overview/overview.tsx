@@ -2,23 +2,24 @@
 
 import type { Overview } from "../../api/views.ts";
 import { ActionButton } from "../actions/buttons.tsx";
-import { countOf, formatBytes, formatCount } from "../core/format.ts";
+import { countOf, formatUsage } from "../core/format.ts";
 import { Backup } from "../parts/backup.tsx";
 import { Charts } from "../parts/charts.tsx";
 import { HealthPanel } from "../parts/health.tsx";
 import { Moves } from "../parts/moves.tsx";
 import { Nodes } from "./nodes.tsx";
-import { TableList } from "./table-list.tsx";
+import { areTablesKnown, TableList } from "./table-list.tsx";
 
-function factsOf({ nodes, tables, managers }: Overview): string[] {
+function factsOf(view: Overview): string[] {
+  const { nodes, tables, managers } = view;
+  if (!areTablesKnown(view)) return [countOf(managers.length, "manager")];
   const total = (field: "keys" | "bytes") => tables.reduce((sum, table) => sum + table[field], 0);
-  const mark = tables.find(({ countMark }) => countMark !== "")?.countMark ?? "";
+  const countMark = ["≥", "~"].filter((mark) => tables.some((table) => table.countMark.includes(mark))).join("");
   return [
     countOf(nodes.length, "node"),
     countOf(managers.length, "manager"),
     countOf(tables.length, "table"),
-    `${mark}${formatCount(total("keys"))} keys`,
-    mark + formatBytes(total("bytes")),
+    ...formatUsage({ keys: total("keys"), bytes: total("bytes"), countMark }),
   ];
 }
 
@@ -38,7 +39,7 @@ export function OverviewPage({ view }: { view: Overview }) {
       <Charts history={view.history} scope="cluster" />
       <Nodes nodes={view.nodes} desired={view.desiredNodes} />
       <Moves moves={view.moves} />
-      <TableList tables={view.tables} pageSize={10} />
+      <TableList view={view} pageSize={10} />
       <Backup backup={view.backup} nowMs={view.nowMs} />
     </>
   );

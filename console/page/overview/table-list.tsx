@@ -1,6 +1,7 @@
 /** The list of tables, with sorting and a filter. By default, tables with problems come first. */
 
-import type { TableRow } from "../../api/views.ts";
+import { formatFineShare } from "../../../node/base/text/format-share.ts";
+import type { Overview, TableRow } from "../../api/views.ts";
 import { countOf, formatBytes, formatCount, formatLatency, formatShare, formatWhole } from "../core/format.ts";
 import { tableLink } from "../core/route.ts";
 import { filterTables, parseOrder, type SortKey, sortTables, type TableOrder } from "../core/table-order.ts";
@@ -22,7 +23,21 @@ const COLUMNS: readonly { readonly key: SortKey; readonly title: string; readonl
   { key: "slots", title: "Slots × replicas", className: "number wide-only slots" },
 ];
 
-export function TableList({ tables, pageSize }: { tables: readonly TableRow[]; pageSize: number }) {
+/** Whether an empty list of tables means that there are none. A manager that rebuilds the metadata has yet to find them. */
+export function areTablesKnown({ tables, health }: Overview): boolean {
+  return tables.length > 0 || health.level !== "unknown";
+}
+
+export function TableList({ view, pageSize }: { view: Overview; pageSize: number }) {
+  if (areTablesKnown(view)) return <KnownTables tables={view.tables} pageSize={pageSize} />;
+  return (
+    <Card title="Tables">
+      <Empty title="The tables are not known">The managers have not reported them.</Empty>
+    </Card>
+  );
+}
+
+function KnownTables({ tables, pageSize }: { tables: readonly TableRow[]; pageSize: number }) {
   const { q = "", sort } = route.value.params;
   const order = parseOrder(sort);
   const rows = sortTables(filterTables(tables, q), order);
@@ -109,7 +124,7 @@ function Row({ row }: { row: TableRow }) {
         {formatLatency(row.p99Ms)}
       </td>
       <td class={quietIfZero(row.threadShare)} data-label="Thread">
-        {formatShare(row.threadShare)}
+        {row.threadShare === null ? formatShare(null) : formatFineShare(row.threadShare)}
       </td>
       <td class={`${quietIfZero(row.keys)} wide-only`}>{row.countMark + formatCount(row.keys)}</td>
       <td class={quietIfZero(row.bytes)} data-label="Size">

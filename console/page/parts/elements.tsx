@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from "preact";
 import { useId } from "preact/hooks";
+import { formatFineShare } from "../../../node/base/text/format-share.ts";
 import type { HealthLevel, Severity } from "../../api/views.ts";
 import { capitalize, formatShare } from "../core/format.ts";
 import { Icon } from "./icon.tsx";
@@ -88,11 +89,12 @@ export function Bar({ share, level = "info" }: { share: number; level?: Severity
   );
 }
 
-export function Share({ share, level = "info" }: { share: number; level?: Severity }) {
+/** A share as a bar and a percentage. The share of a limit has a `level`, and is shown in whole percent. */
+export function Share({ share, level }: { share: number; level?: Severity }) {
   return (
     <span class="share">
-      <Bar share={share} level={level} />
-      <span>{formatShare(share)}</span>
+      <Bar share={share} level={level ?? "info"} />
+      <span>{level === undefined ? formatFineShare(share) : formatShare(share)}</span>
     </span>
   );
 }

@@ -7,13 +7,15 @@ import { Bar } from "./elements.tsx";
 export function Limit(props: {
   name: string;
   used: number | null;
+  /** A prefix that marks `used` as inexact. */
+  mark?: string;
   limit: number | null;
   level: Severity;
   format: (value: number) => string;
   /** The text to show when `limit` is null. */
   withoutLimit: string;
 }) {
-  const { used, limit, format } = props;
+  const { used, mark = "", limit, format } = props;
   const share = used === null || !limit ? null : used / limit;
   const rest = limit
     ? share === null
@@ -25,7 +27,7 @@ export function Limit(props: {
       <p class="ends">
         <span class="muted">{props.name}</span>
         <span>
-          {used === null ? NOT_REPORTED : format(used)}
+          {used === null ? NOT_REPORTED : mark + format(used)}
           <span class="muted">{rest || (used !== null && `, ${props.withoutLimit}`)}</span>
         </span>
       </p>

@@ -1,9 +1,10 @@
 /** The view of one table. */
 
+import { pluralize } from "../../../node/base/text/count-of.ts";
 import { formatSize } from "../../../node/base/text/sizes.ts";
 import type { QuotaView, SlotMap, TableRow, TableView } from "../../api/views.ts";
 import { ManifestButton } from "../actions/buttons.tsx";
-import { countOf, formatBytes, formatCount, formatRate, formatWhole, NOT_REPORTED } from "../core/format.ts";
+import { countOf, formatBytes, formatRate, formatUsage, formatWhole, NOT_REPORTED } from "../core/format.ts";
 import { eventsLink } from "../core/route.ts";
 import { countStates, summarizeFigures } from "../core/slot-grid.ts";
 import { Backup } from "../parts/backup.tsx";
@@ -27,8 +28,7 @@ export function TablePage({ view }: { view: TableView }) {
     table.mode,
     ...(table.writes === null ? [] : [table.writes]),
     ...(table.modules.length === 0 ? [] : [`modules: ${table.modules.join(", ")}`]),
-    `${table.countMark}${formatCount(table.keys)} keys`,
-    table.countMark + formatBytes(table.bytes),
+    ...formatUsage(table),
   ];
   const tools = (
     <a class="button" href={eventsLink({ table: table.name })}>
@@ -91,7 +91,7 @@ function Replication({ table, map }: { table: TableRow; map: SlotMap | null }) {
           <b>{formatWhole(table.lagEntries)}</b>
           {table.replicas === 1
             ? "This table has no followers."
-            : `${table.lagEntries === 1 ? "entry" : "entries"} of lag on the slowest follower`}
+            : `${pluralize(table.lagEntries ?? 0, "entry")} of lag on the slowest follower`}
           {lag && lag.highest > 0 && (
             <button type="button" class="link" onClick={() => openSlot(lag.slot)}>
               slot {lag.slot}
@@ -140,6 +140,7 @@ function Quota({ table, quota }: { table: TableRow; quota: QuotaView | null }) {
           <Limit
             name="Size"
             used={quota.usedBytes}
+            mark={table.countMark}
             limit={quota.maxBytes}
             level={table.quotaLevel}
             format={formatBytes}

@@ -105,11 +105,12 @@ function listFigures(snapshot: Snapshot, evictions: ReadonlyMap<TableId, number>
       id as NodeId,
       { ...readRates(traffic.get(id)), opsPerSecond, memoryBytes, diskBytes },
     ]),
-    ...tables.map(({ id, name, bytes, spec }): [Subject, Figures] => {
+    ...tables.map(({ id, name, bytes, isCountPartial, spec }): [Subject, Figures] => {
       const rates = ratesOf(name);
       const evictionsPerSecond = isMetered(spec.quota) ? evictions.get(id) : 0;
       const hitShare = rates?.lookupsPerSecond ? rates.hitsPerSecond / rates.lookupsPerSecond : null;
-      return [id, { ...readRates(rates), diskBytes: bytes, clients: rates?.clients, hitShare, evictionsPerSecond }];
+      const diskBytes = isCountPartial ? null : bytes;
+      return [id, { ...readRates(rates), diskBytes, clients: rates?.clients, hitShare, evictionsPerSecond }];
     }),
   ];
 }

@@ -10,6 +10,7 @@ import { OperatingError } from "../../../node/base/errors.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { formatSize } from "../../../node/base/text/sizes.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
+import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
 import { API_VERSION, bytesOfQuantity } from "../../../operator/api/v1alpha1/fields.ts";
 import { clusterSpec } from "../../../operator/api/v1alpha1/pika-cluster.ts";
 import { type PikaTable, tableSpec } from "../../../operator/api/v1alpha1/pika-table.ts";
@@ -97,7 +98,7 @@ function warnOfEviction(quota: PikaTable["spec"]["quota"], table: TableReply): s
   if (quota?.maxBytes === undefined || evictionPolicy === "noeviction") return undefined;
   const maxBytes = bytesOfQuantity(quota.maxBytes);
   const keys = evictionPolicy.startsWith("volatile-") ? "keys that have an expiry" : "keys";
-  const effect = `With ${evictionPolicy}, the table deletes ${keys} while it is above ${formatBytes(maxBytes)}. It has ${formatBytes(table.bytes)} now.`;
+  const effect = `With ${evictionPolicy}, the table deletes ${keys} while it is above ${formatBytes(maxBytes)}. It has ${countMarkOf(table)}${formatBytes(table.bytes)} now.`;
   if (!findQuotaHold({ wanted: { maxBytes, evictionPolicy }, table, nodes: [], confirmation: undefined }))
     return effect;
   return `${effect} This change could delete more than half of it, so it waits until you add the annotation \`${CONFIRM_EVICTION}: "${formatSize(maxBytes)}"\`.`;

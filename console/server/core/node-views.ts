@@ -2,7 +2,7 @@
 
 import { assert } from "../../../node/base/assert.ts";
 import { hostPort } from "../../../node/base/network/host-port.ts";
-import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
+import { type NodeReply, usedMemoryOf } from "../../../node/meta/api/manager-api.ts";
 import { describeForecast } from "../../../node/meta/reports/disk-forecast.ts";
 import { engineOf } from "../../../node/meta/reports/engine-report.ts";
 import { describeBusy } from "../../../node/meta/reports/node-busy.ts";
@@ -51,7 +51,7 @@ function describeNode(node: NodeReply, snapshot: Snapshot): NodeView {
     diskReadsPerSecond: load?.diskLoad?.readsPerSecond ?? null,
     diskReadMs: load?.diskLoad?.readLatencyMs ?? null,
     cacheHitPercent: load?.reads?.hitPercent ?? null,
-    memoryBytes: load?.memory?.usedBytes ?? load?.memoryBytes ?? null,
+    memoryBytes: load ? usedMemoryOf(load) : null,
     memoryLimitBytes: load?.memory?.limitBytes ?? null,
     diskBytes: load?.diskBytes ?? null,
     diskLimitBytes: load?.roomBytes === undefined ? null : load.diskBytes + load.roomBytes,

@@ -62,7 +62,7 @@ export function describeTableRow(table: TableReply, rates: Rates | undefined): T
     replicas: table.replicas,
     keys: table.keys,
     bytes: table.bytes,
-    countMark: countMarkOf(table.spec),
+    countMark: countMarkOf(table),
     opsPerSecond: rates?.commandsPerSecond ?? null,
     errorsPerSecond: rates?.errorsPerSecond ?? null,
     p99Ms: rates?.latencyMs?.p99 ?? null,

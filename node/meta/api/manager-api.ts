@@ -200,6 +200,11 @@ const nodeLoadSchema = z.object({
 });
 export type NodeLoad = z.infer<typeof nodeLoadSchema>;
 
+/** The memory use that people are shown: the figure that counts against the node's limit, if it has one. */
+export function usedMemoryOf({ memory, memoryBytes }: NodeLoad): number {
+  return memory?.usedBytes ?? memoryBytes;
+}
+
 const peerReportSchema = z.object({
   node: nodeIdSchema,
   isReachable: z.boolean(),
@@ -501,6 +506,11 @@ export const tableReplySchema = z.object({
   slots: slotCountsSchema,
   keys: countSchema,
   bytes: countSchema,
+  /**
+   * Set while the leaders of some slots do not report. `keys` and `bytes` are then the sums of the other slots,
+   * or this manager's last figures if those were higher.
+   */
+  isCountPartial: z.literal(true).optional(),
   /** Every slot has a leader that has reported recently, and every follower is in sync. */
   isReady: z.boolean(),
   /** Whether all slots already share the same nodes and leader. Present only if `spec.leaders` is Together. */

@@ -14,7 +14,7 @@ export interface Victim {
   readonly identity?: string | undefined;
   readonly clusterId?: string | undefined;
   readonly keyCount?: number | undefined;
-  /** Marks an approximate `keyCount`. See `countMarkOf`. */
+  /** Marks an approximate or partial `keyCount`. See `countMarkOf`. */
   readonly countMark?: string;
   /** Evidence that other clients write to the victim, or false if it was watched and no writes were seen. */
   readonly writes?: string | false | undefined;

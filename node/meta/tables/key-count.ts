@@ -9,7 +9,15 @@ export type KeyCount = (typeof KEY_COUNTS)[number];
 /** `keyCount` as specs and topologies store it. Exact is stored by omitting the field, so it works at any feature level. */
 export type StoredKeyCount = Exclude<KeyCount, "Exact">;
 
-/** Returns the prefix that marks a table's key count or size as approximate for people. It is empty for an exact table. */
-export function countMarkOf({ keyCount }: { readonly keyCount?: KeyCount | undefined }): "~" | "" {
-  return keyCount === "Approximate" ? "~" : "";
+/** The prefix of a table's key count or size for people. `≥` marks a partial figure, and `~` an approximate one. */
+export type CountMark = `${"≥" | ""}${"~" | ""}`;
+
+export function countMarkOf(table: {
+  readonly spec: { readonly keyCount?: KeyCount | undefined };
+  readonly isCountPartial?: boolean | undefined;
+}): CountMark {
+  return `${table.isCountPartial ? "≥" : ""}${table.spec.keyCount === "Approximate" ? "~" : ""}`;
 }
+
+/** Explains the mark `≥`. */
+export const PARTIAL_COUNT_NOTE = "≥ marks a partial count, because the leaders of some slots have not reported";

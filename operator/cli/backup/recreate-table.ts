@@ -82,7 +82,7 @@ export async function deleteForRestore(recreation: Recreation, deps: RecreateDep
       if (codeOf(error) !== "NotFound") throw error;
     });
     deps.output.line(
-      `deleted table ${name} with ${countMarkOf(table.spec)}${formatCount(table.keys, "key")}; it is created again and filled from the archive`,
+      `deleted table ${name} with ${countMarkOf(table)}${formatCount(table.keys, "key")}; it is created again and filled from the archive`,
     );
   } finally {
     manager.close();

@@ -12,7 +12,10 @@ import type { LocalRestore } from "./backup-plan.ts";
 
 export interface ObservedRecreation {
   /** The table that would be deleted. */
-  readonly table: Pick<TableReply, "id" | "name" | "keys" | "spec" | "standby" | "restore" | "slots">;
+  readonly table: Pick<
+    TableReply,
+    "id" | "name" | "keys" | "isCountPartial" | "spec" | "standby" | "restore" | "slots"
+  >;
   readonly clusterId: string;
   /** The spec of the new table. */
   readonly wanted: TableSpec;
@@ -53,7 +56,7 @@ export function planRecreation(observed: ObservedRecreation, archive: VictimArch
   return {
     step: "recreate",
     effect: `delete table ${table.name}${isOpen ? ", which is open for writes," : ""} and fill it from the archive`,
-    victim: { name: table.name, clusterId, keyCount: table.keys, countMark: countMarkOf(table.spec) },
+    victim: { name: table.name, clusterId, keyCount: table.keys, countMark: countMarkOf(table) },
     source: {
       name: `table ${restore.table}`,
       clusterId: preview.clusterId,

@@ -39,13 +39,16 @@ interface PromoteOptions {
 }
 
 export interface PromotionSource extends MomentChecker {
-  table(name: string): Promise<Pick<TableReply, "spec" | "standby"> & { readonly keys?: number }>;
+  table(name: string): Promise<Pick<TableReply, "spec" | "standby" | "isCountPartial"> & { readonly keys?: number }>;
   status(): Promise<{ readonly epoch: number }>;
   nodes(): Promise<readonly Pick<NodeReply, "name" | "state" | "isAlive" | "knownEpoch">[]>;
 }
 
 type Cluster = Pick<FoundCluster, "requestPromotion"> & { connectManagers(): Promise<PromotionSource> };
-type Standby = Pick<TableReply, "spec"> & { readonly standby: StandbyStatus; readonly keys: number | undefined };
+type Standby = Pick<TableReply, "spec" | "isCountPartial"> & {
+  readonly standby: StandbyStatus;
+  readonly keys: number | undefined;
+};
 
 /** The clocks of this machine and of the source may differ by this much. */
 const CLOCK_SKEW_MS = 60_000;
@@ -121,8 +124,12 @@ export async function runPromote(
 }
 
 async function readStandby(managers: PromotionSource, table: string, deps: StepDeps): Promise<Standby> {
-  const { spec, standby, keys } = await untilAnswered(deps, () => managers.table(table), ...MANAGER_FAULTS);
-  if (standby !== undefined) return { spec, standby, keys };
+  const { spec, standby, keys, isCountPartial } = await untilAnswered(
+    deps,
+    () => managers.table(table),
+    ...MANAGER_FAULTS,
+  );
+  if (standby !== undefined) return { spec, standby, keys, isCountPartial };
   throw new OperatingError("NotStandby", `table ${table} is not a standby: it was not created with spec.replicaOf`);
 }
 
@@ -151,7 +158,7 @@ async function checkRequest(
 
 function describeRequest(
   { table, promotion, unchecked }: Pick<PromoteOptions, "table" | "promotion"> & { unchecked: string | undefined },
-  { spec, standby, keys }: Standby,
+  { spec, standby, keys, isCountPartial }: Standby,
 ): string[] {
   const { backup, timeMs, expiries } = promotion;
   const expiryNote = "note: keys whose expiry has passed since that moment will be gone; --expiries shift keeps them";
@@ -162,7 +169,7 @@ function describeRequest(
     ...describePlan({
       step: "promote",
       effect: `${expiries ? `${expiries} all expiries, and ` : ""}open table ${table} for writes, which cannot be undone`,
-      victim: { name: table, keyCount: keys, countMark: countMarkOf(spec) },
+      victim: { name: table, keyCount: keys, countMark: countMarkOf({ spec, isCountPartial }) },
       source: {
         name: `table ${spec.replicaOf?.table ?? table}`,
         moment: `at ${backup === undefined ? moment : `backup ${backup}`}`,

@@ -4,6 +4,7 @@
  */
 
 import type { MissingNode } from "../../../node/meta/api/insight-api.ts";
+import type { StatusReply } from "../../../node/meta/api/manager-api.ts";
 
 const MISSING_TEXTS: Readonly<Record<MissingNode["reason"], string>> = {
   down: "is down",
@@ -22,4 +23,11 @@ export function quoteKey(escaped: string): string {
 export function describeMissing(missing: readonly MissingNode[]): string[] {
   const lines = missing.map(({ node, reason }) => `note: ${node} ${MISSING_TEXTS[reason]}, so its figures are missing`);
   return [...new Set(lines)];
+}
+
+/** Describes the slots of a cluster or a table. A manager that has not heard all nodes knows only a lower bound of the led ones. */
+export function describeSlots({ slots, isSettling }: Pick<StatusReply, "slots" | "isSettling">): string {
+  const led = `${slots.withLeader}/${slots.total} with a leader`;
+  if (isSettling) return `≥${led}, the rest is not known yet`;
+  return `${led}, ${slots.underReplicated} under-replicated, ${slots.lost} lost`;
 }

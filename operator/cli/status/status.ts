@@ -4,11 +4,11 @@ import { hostPort } from "../../../node/base/network/host-port.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { NamedBackupsReply } from "../../../node/meta/api/backup-api.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
-import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
+import { type NodeReply, type StatusReply, type TableReply, usedMemoryOf } from "../../../node/meta/api/manager-api.ts";
 import { releaseOfLevel } from "../../../node/meta/protocol-version.ts";
 import { describeForecast } from "../../../node/meta/reports/disk-forecast.ts";
 import { engineOf } from "../../../node/meta/reports/engine-report.ts";
-import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
+import { countMarkOf, PARTIAL_COUNT_NOTE } from "../../../node/meta/tables/key-count.ts";
 import { describeMode } from "../../api/v1alpha1/table/consistency.ts";
 import { putBlockedFirst } from "../../diagnosis/blocked-pods.ts";
 import type { CommandTarget } from "../../diagnosis/commands.ts";
@@ -22,6 +22,7 @@ import type { Output } from "../output.ts";
 import { describeMoves } from "../steps/move-wait.ts";
 import { type CheckCode, checkSlots } from "./check.ts";
 import { printProblems, printRemarks } from "./findings-text.ts";
+import { describeSlots } from "./insight-text.ts";
 import { printOrderedTables } from "./ordered-tables.ts";
 import { printReadOnlyTables } from "./read-only-tables.ts";
 import { findUnfilledState, printStandbys } from "./standby-tables.ts";
@@ -66,6 +67,7 @@ export async function runStatus(source: StatusSource, options: StatusOptions, ou
     ["TABLE", "READY", "SLOTS", "REPLICAS", "PASSWORD", "KEYS", "SIZE", "LEADERS", "MOVING", "MODE"],
     tables.map(tableRow),
   );
+  if (tables.some(({ isCountPartial }) => isCountPartial)) output.line(`(${PARTIAL_COUNT_NOTE})`);
   printStandbys(tables, output);
   printReadOnlyTables(tables, output);
   printThreadShares(tables, output);
@@ -79,12 +81,9 @@ export async function runStatus(source: StatusSource, options: StatusOptions, ou
 }
 
 function printHead(status: StatusReply, output: Output): void {
-  const { slots } = status;
   output.line(`cluster   ${status.clusterId}   ${readinessOf(status)}   epoch ${status.epoch}`);
   output.plainLine(`manager   ${status.leader.url} leads, ${status.managers.length} in all`);
-  output.line(
-    `slots     ${slots.withLeader}/${slots.total} with a leader, ${slots.underReplicated} under-replicated, ${slots.lost} lost`,
-  );
+  output.line(`slots     ${describeSlots(status)}`);
   if (status.moves) output.plainLine(`moves     ${describeMoves(status.moves)}`);
   if (status.backup) output.plainLine(`backup    ${summarizeBackup(status.backup)}`);
   if (status.backup?.check) output.plainLine(`          archive check: ${summarizeCheck(status.backup.check)}`);
@@ -150,7 +149,7 @@ function nodeRow(node: NodeReply, word: NodeStateWord): string[] {
     `${node.leads}`,
     `${node.replicas}`,
     load && word !== "busy" ? `${Math.round(load.executedPerSecond ?? load.opsPerSecond)}` : "-",
-    load ? formatBytes(load.memoryBytes) : "-",
+    load ? formatBytes(usedMemoryOf(load)) : "-",
     load ? formatBytes(load.diskBytes) : "-",
     (word === "retired" ? undefined : engineOf(node.load)) ?? "-",
   ];
@@ -164,11 +163,11 @@ function tableRow(table: TableReply): string[] {
   return [
     table.name,
     tableReadinessOf(table),
-    `${table.slots.withLeader}/${table.slots.total}`,
+    `${table.isSettling ? "≥" : ""}${table.slots.withLeader}/${table.slots.total}`,
     `${table.replicas}`,
     table.spec.passwordHashes.length > 0 ? "yes" : "NONE",
-    `${countMarkOf(table.spec)}${table.keys}`,
-    `${countMarkOf(table.spec)}${formatBytes(table.bytes)}`,
+    `${countMarkOf(table)}${table.keys}`,
+    `${countMarkOf(table)}${formatBytes(table.bytes)}`,
     table.isTogether === undefined ? "spread" : table.isTogether ? "together" : "gathering",
     `${table.slots.migrating ?? 0}`,
     describeMode(table),

@@ -1,8 +1,10 @@
 /** Prints the quota and user sections of `pika status`. They are omitted if no table has a quota or users. */
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import { formatShare } from "../../../node/base/text/format-share.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { findVerifiedPercent } from "../../../node/meta/reports/quota-report.ts";
+import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
 import { loginOf } from "../../../node/meta/tables/table-users.ts";
 import type { Output } from "../output.ts";
 
@@ -22,11 +24,11 @@ export function printQuotas(tables: readonly TableReply[], output: Output): void
 function quotaRow(table: TableReply): string[] {
   const { name, bytes, quota } = table;
   const { maxBytes, maxOpsPerSecond, maxConnections, evictionPolicy = "noeviction" } = table.spec.quota ?? {};
-  const share = maxBytes === undefined ? "" : ` (${Math.round((100 * bytes) / maxBytes)}%)`;
+  const share = maxBytes === undefined ? "" : ` (${formatShare(bytes / maxBytes)})`;
   return [
     name,
     quotaStateOf(table),
-    `${formatBytes(bytes)}${share}`,
+    `${countMarkOf(table)}${formatBytes(bytes)}${share}`,
     maxBytes === undefined ? "-" : formatBytes(maxBytes),
     maxBytes === undefined ? "-" : evictionPolicy,
     `${quota?.evictedKeys ?? 0}`,

@@ -1,7 +1,9 @@
 /** `pika status --table`: one table's slots by node, its quota and backup, its slow commands, and its hottest and largest keys. */
 
 import { codeOf } from "../../../node/base/errors.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import { formatFineShare } from "../../../node/base/text/format-share.ts";
 import { formatTime } from "../../../node/base/text/format-time.ts";
 import { andMore } from "../../../node/base/text/list-some.ts";
 import type { BackupStatus } from "../../../node/meta/api/backup-api.ts";
@@ -14,7 +16,7 @@ import {
   type Traffic,
 } from "../../../node/meta/api/insight-api.ts";
 import type { NodeReply, TableReply } from "../../../node/meta/api/manager-api.ts";
-import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
+import { countMarkOf, PARTIAL_COUNT_NOTE } from "../../../node/meta/tables/key-count.ts";
 import { presentModeOf } from "../../api/v1alpha1/table/consistency.ts";
 import { nodeStateOf } from "../../diagnosis/node-state.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
@@ -22,7 +24,7 @@ import { listProgress, printArchive } from "../backup/backup-status.ts";
 import { formatCount, type Output } from "../output.ts";
 import { CHECK_CODES, type CheckCode, checkSlots } from "./check.ts";
 import { printProblems, printRemarks } from "./findings-text.ts";
-import { describeMissing, quoteKey } from "./insight-text.ts";
+import { describeMissing, describeSlots, quoteKey } from "./insight-text.ts";
 import { describeOrderedKeys } from "./ordered-tables.ts";
 import { describeWrites } from "./read-only-tables.ts";
 import { findUnfilledState, printStandbys } from "./standby-tables.ts";
@@ -106,16 +108,17 @@ function printHead(
   output: Output,
 ): void {
   const { table, backup, details } = what;
-  const { withLeader, total, underReplicated, lost } = table.slots;
   const readiness = table.isSettling
     ? "not known yet"
     : (findUnfilledState(table) ?? (table.isReady ? "ready" : "not ready"));
   const mode = presentModeOf(table).toLowerCase();
   output.line(`table     ${table.name}   ${readiness}   ${mode}, ${formatCount(table.replicas, "replica")}`);
-  const mark = countMarkOf(table.spec);
-  const caveat = mark && " (keyCount Approximate: both can be too high)";
+  const mark = countMarkOf(table);
+  const caveat =
+    (table.spec.keyCount === "Approximate" ? " (keyCount Approximate: both can be too high)" : "") +
+    (table.isCountPartial ? ` (${PARTIAL_COUNT_NOTE})` : "");
   output.line(`data      ${mark}${formatCount(table.keys, "key")}, ${mark}${formatBytes(table.bytes)}${caveat}`);
-  output.line(`slots     ${withLeader}/${total} with a leader, ${underReplicated} under-replicated, ${lost} lost`);
+  output.line(`slots     ${describeSlots(table)}`);
   if (table.spec.passwordHashes.length === 0) output.line("password  NONE: clients need no password for this table");
   if (table.readOnly) output.line(`writes    ${describeWrites(table.readOnly)}`);
   if (table.spec.modules) output.line(`modules   ${table.spec.modules.join(", ")}`);
@@ -133,7 +136,7 @@ function describeLag({ lagEntries }: SlotsReply): string {
   const most = lagEntries.reduce((highest, lag) => Math.max(highest, lag), 0);
   if (most === 0) return "none";
   const count = lagEntries.filter((lag) => lag > 0).length;
-  const entries = most === 1 ? "1 entry" : `${most} entries`;
+  const entries = countOf(most, "entry");
   return `followers are behind in ${formatCount(count, "slot")}, most in slot ${lagEntries.indexOf(most)} by ${entries}`;
 }
 
@@ -205,7 +208,7 @@ function printKeys({ hot, large, sampledKeys, totalKeys }: KeysReply, output: Ou
   const hottest = hot.map((key) => [
     `${key.opsPerSecond}`,
     `±${key.errorPerSecond}`,
-    `${(100 * key.share).toFixed(1)}%`,
+    formatFineShare(key.share),
     ...place(key),
   ]);
   printList(

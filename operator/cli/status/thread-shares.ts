@@ -1,5 +1,6 @@
 /** The sections of `pika status` that show how much of a node's command thread each table uses. */
 
+import { formatFineShare } from "../../../node/base/text/format-share.ts";
 import type { NodeReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import { findThreadPercent } from "../../../node/meta/reports/thread-report.ts";
 import { formatCount, type Output } from "../output.ts";
@@ -45,5 +46,5 @@ function priorityOf({ priority }: TableReply["spec"]): string {
 }
 
 function formatPercent(percent: number | undefined): string {
-  return percent === undefined ? "-" : `${percent.toFixed(1)}%`;
+  return percent === undefined ? "-" : formatFineShare(percent / 100);
 }

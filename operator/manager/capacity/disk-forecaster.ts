@@ -64,8 +64,11 @@ export class DiskForecaster {
     this.#last = moment;
     if (last === undefined || moment.nowMs - last.nowMs > MAX_STEP_MS) return;
     let gainedBytes = 0;
-    for (const [table, { bytes }] of moment.loads)
-      gainedBytes += Math.max(0, bytes - (last.loads.get(table)?.bytes ?? bytes));
+    for (const [table, { bytes, isPartial }] of moment.loads) {
+      const before = last.loads.get(table);
+      // A sum that becomes complete jumps, although the table has not grown.
+      if (before !== undefined && before.isPartial === isPartial) gainedBytes += Math.max(0, bytes - before.bytes);
+    }
     this.#tableGrowth.add(gainedBytes, moment.nowMs - last.nowMs);
   }
 

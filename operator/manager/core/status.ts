@@ -155,6 +155,8 @@ export function listBehind(state: ClusterState, knownEpochOf: KnownEpochs): NonN
 export interface TableLoad {
   readonly keys: number;
   readonly bytes: number;
+  /** Set if the leaders of some slots do not report, so that the table may be larger. */
+  readonly isPartial?: true;
 }
 
 export function describeTable(
@@ -181,6 +183,7 @@ export function describeTable(
     slots,
     keys: input.load.keys,
     bytes: input.load.bytes,
+    ...(input.load.isPartial && { isCountPartial: true }),
     isReady:
       slots.withLeader === slots.total &&
       slots.underReplicated === 0 &&

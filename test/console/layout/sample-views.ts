@@ -195,6 +195,7 @@ function eventsOf(spanMs: number): EventView[] {
   return (["failover", "election", "move", "backup", "node", "table"] as const).map((kind, index) => ({
     id: kind,
     atMs: NOW_MS - (index * spanMs) / 5,
+    untilMs: kind === "move" ? NOW_MS : undefined,
     kind,
     severity: index === 0 ? "error" : "info",
     text: index % 2 ? "table cache: quota.maxBytes goes from 1 GiB to 2 GiB" : `${LONG_NODE} failed over`,

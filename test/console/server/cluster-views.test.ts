@@ -50,8 +50,8 @@ test("the console's views describe a healthy cluster, and contain no secret", as
   expect(table.slots?.state).toEqual(Array(16).fill("ok"));
   const ledBy = (name: string) => table.slots?.leader.filter((index) => table.slots?.nodes[index] === name).length;
   expect(overview.nodes.map(({ name }) => ledBy(name))).toEqual(overview.nodes.map(({ leads }) => leads));
-  const events = await client.until<EventsView>((view) => view.events.length > 0, "/api/events");
-  expect(events.events.map(({ kind }) => kind)).toContain("node");
+  const events = await client.until<EventsView>((view) => Boolean(view.events?.length), "/api/events");
+  expect(events.events?.map(({ kind }) => kind)).toContain("node");
   const all = JSON.stringify([overview, table, events, await client.preview({ kind: "drain", node: "n0" })]);
   for (const secret of [PASSWORD_HASH, SECRET, "secretIds", "hashSeed"]) expect(all).not.toContain(secret);
 });
@@ -176,6 +176,7 @@ test("every view reports an outage while the managers are down", async () => {
   const late = await serveConsole(managers);
   playground.defer(late.stop);
   expect(await late.client.ask("/api/overview")).toMatchObject({ nodes: [], outage: { lastAnswerMs: null } });
+  expect(await late.client.ask("/api/events")).toMatchObject({ events: null });
   expect((await late.client.call("/api/tables/orders")).status).toBe(503);
   await playground.manager(store, { port: Number(new URL(url).port) });
   await client.until(({ outage, health }) => outage === null && health.level === "ok");

@@ -14,7 +14,7 @@ import type { TableQuota } from "../../../../node/meta/tables/table-quota.ts";
 
 export const CONFIRM_EVICTION = "pika.io/confirm-eviction";
 
-export type SizedTable = Pick<TableReply, "id" | "spec" | "bytes" | "slots" | "isSettling">;
+export type SizedTable = Pick<TableReply, "id" | "spec" | "bytes" | "slots" | "isSettling" | "isCountPartial">;
 
 export interface QuotaChange {
   readonly wanted: TableQuota | undefined;
@@ -97,12 +97,12 @@ function reachOf({ evictionPolicy = "noeviction" }: TableQuota = {}): number {
  * so the larger figure is used.
  */
 function measureTable(
-  { id, bytes, slots, isSettling }: SizedTable,
+  { id, bytes, slots, isSettling, isCountPartial }: SizedTable,
   nodes: QuotaChange["nodes"],
 ): { readonly bytes: number; readonly isComplete: boolean } {
   const reports = nodes.flatMap(({ isAlive, load }) => (isAlive ? (load?.tables ?? []) : []));
   const reportedBytes = reports.reduce((sum, [table, , size]) => sum + (table === id ? size : 0), 0);
   const hasSilentLeader = nodes.some(({ leads, load }) => leads > 0 && load === null);
-  const isComplete = !isSettling && slots.withLeader === slots.total && !hasSilentLeader;
+  const isComplete = !isSettling && !isCountPartial && slots.withLeader === slots.total && !hasSilentLeader;
   return { bytes: Math.max(bytes, reportedBytes), isComplete };
 }

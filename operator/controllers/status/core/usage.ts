@@ -78,7 +78,7 @@ export function tableUsageOf(
   table: TableReply | undefined,
   nodes: readonly NodeReply[],
 ): { readonly keys: number; readonly bytes: number } | undefined {
-  if (!table || table.slots.withLeader < table.slots.total) return undefined;
+  if (!table || table.isCountPartial || table.slots.withLeader < table.slots.total) return undefined;
   if (nodes.some(({ leads, load }) => leads > 0 && load === null)) return undefined;
   return { keys: table.keys, bytes: table.bytes };
 }

@@ -100,7 +100,7 @@ function describeTable(observation: TableObservation, plan: TablePlan, report: R
     ...(leaders === undefined ? {} : { leaders }),
     ...(slots === undefined ? {} : { slots }),
     ...(usage
-      ? { ...usage.values, size: countMarkOf(spec) + sizeText(usage.values.bytes), usageTime: usage.time }
+      ? { ...usage.values, size: countMarkOf({ spec }) + sizeText(usage.values.bytes), usageTime: usage.time }
       : {}),
     ...(cluster ? { address: `${host}:${PORTS.client}` } : {}),
     ...generatedSecretPartOf(observation),

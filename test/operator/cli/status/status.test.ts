@@ -183,7 +183,7 @@ test("status shows quota usage and users only for tables that have them", async 
   const spec = { passwordHashes: [], users, quota: { maxBytes: 4e9, maxOpsPerSecond: 50, maxConnections: 7 } } as never;
   const quota = { isFull: true, isThrottled: true, opsPerSecond: 49, evictedKeys: 0 };
   const lines = await print({}, {}, { spec, quota, bytes: 3.9e9, dynamicUsers: ["job"] });
-  expect(lines).toContainEqual(["t", "full,throttled", "3.6 GiB (98%)", "3.7 GiB", "noeviction", "0", "49", "50", "7"]);
+  expect(lines).toContainEqual(["t", "full,throttled", "3.6 GiB (97%)", "3.7 GiB", "noeviction", "0", "49", "50", "7"]);
   expect(lines).toContainEqual(["t_reader", "spec", expect.stringMatching(/^on ~\\x1b\[2Jk+…$/)]);
   expect(lines).toContainEqual(["t_job", "ACL SETUSER", "see ACL GETUSER"]);
   expect(lines.join("\n")).toMatch(/^error: table t: .*OOM.*^warning: table t: .*delayed/ms);
@@ -246,4 +246,23 @@ test("status marks the key count and the size of an approximate table", async ()
   const rowOf = async (table: object) => (await print({}, {}, { keys: 7, ...table })).find(([name]) => name === "t");
   expect(await rowOf({ spec })).toEqual(expect.arrayContaining(["~7", "~0 B"]));
   expect(await rowOf({})).toEqual(expect.arrayContaining(["7", "0 B"]));
+});
+
+test("status marks partial counts, in text and JSON", async () => {
+  const table = { keys: 200, bytes: 999, isCountPartial: true } as const;
+  const source = sourceOf({ isSettling: true }, {}, table);
+  const text = await printText(source);
+  expect(text).toMatch(/^t .* ≥200 +≥999 B .*\n\(≥ marks a partial count/m);
+  expect(text).toMatch(/^slots +≥\d+\/\d+ with a leader, the rest is not known yet$/m);
+  expect(JSON.parse(await printText(source, { isJson: true })).tables).toMatchObject([table]);
+  expect(await printText(sourceOf({}, {}, { keys: 200 }))).not.toContain("≥");
+});
+
+test("status shows the memory that counts against the limit, and rounds a quota's use down, as the console does", async () => {
+  const memory = { usedBytes: 100, limitBytes: 900 };
+  const load = { opsPerSecond: 0, connectedClients: 0, memoryBytes: 300, memory, diskBytes: 0, tables: [] };
+  const spec = { passwordHashes: [], quota: { maxBytes: 1000 } } as unknown as TableReply["spec"];
+  const lines = await print({}, { load }, { spec, bytes: 999 });
+  expect(lines.find(([name]) => name === "n")).toContain("100 B");
+  expect(lines.flat()).toContain("999 B (99%)");
 });

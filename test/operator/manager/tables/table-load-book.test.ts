@@ -28,7 +28,22 @@ test("a table's reported key count does not drop during a hand-over, but is upda
   play.keysPerSlot = 0;
   await play.pass(1000);
   expect(keysOf(play)).toBe(160);
+  expect(await play.get("/v1/tables/t")).not.toHaveProperty("isCountPartial");
   play.node(0).stepsDown = true;
   await play.pass(1000);
   expect([play.leads[0], keysOf(play)]).toEqual([0, 0]);
+});
+
+test("a manager that starts while a node is down marks the count as partial, until the node is back", async () => {
+  const play = await ScriptedNodes.start(2, { replicas: 1 });
+  play.keysPerSlot = 25;
+  play.node(0).pulse = "gone";
+  await play.elect();
+  await play.pass(15_000);
+  expect(await play.get("/v1/tables/t")).toMatchObject({ keys: 200, isCountPartial: true });
+  play.node(0).pulse = "running";
+  await play.pass(3000);
+  const table = await play.get("/v1/tables/t");
+  expect(table).toMatchObject({ keys: 400 });
+  expect(table).not.toHaveProperty("isCountPartial");
 });

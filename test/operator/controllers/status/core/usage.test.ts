@@ -111,6 +111,7 @@ test("a table's usage is known only once every leader has reported", () => {
   const table = (withLeader: number) =>
     ({ keys: 3, bytes: 4, slots: { withLeader, total: 8 } }) as unknown as TableReply;
   expect(tableUsageOf(table(8), [node({})])).toEqual({ keys: 3, bytes: 4 });
+  expect(tableUsageOf({ ...table(8), isCountPartial: true }, [node({})])).toBeUndefined();
   expect(tableUsageOf(table(7), [node({})])).toBeUndefined();
   expect(tableUsageOf(table(8), [node({ load: null })])).toBeUndefined();
   expect(tableUsageOf(table(8), [node({ load: null, leads: 0 })])).toEqual({ keys: 3, bytes: 4 });
