@@ -10,6 +10,7 @@ import {
   BACKUP_REPORT_INTERVAL_MS,
   type BackupReport,
   type BackupReportReply,
+  MAX_RELEASED_REPLICAS,
   type WantedBackup,
 } from "../../node/meta/api/backup-api.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
@@ -148,6 +149,9 @@ export class Archiver {
       backups,
       check,
       maxFeatureLevel: MAX_FEATURE_LEVEL,
+      releasedReplicas: this.#archived()
+        .flatMap((table) => table.listReleased())
+        .slice(0, MAX_RELEASED_REPLICAS),
       uploadedBytes: this.uploadedBytes,
       ...(this.#pruneMemory.isLocked && { isRetentionLocked: true }),
     };

@@ -2,6 +2,7 @@
  * Polls the leaders of one table for new log entries.
  * After a failover, it finds the new leader by asking each replica in turn, so it works without a manager.
  * It leaves a gap in a slot's archived log only if no replica has the next entries.
+ * If a replica that a move is removing does not answer, it waits up to LEAVING_MS for it first.
  */
 
 import { messageOf } from "../../node/base/errors.ts";
@@ -23,6 +24,8 @@ const UNANSWERED_MS = 15_000;
  * A single failure may only mean that this process was paused while the request was in flight.
  */
 const FAILING_MS = 5000;
+/** How long a replica that a move is removing may be unreachable, if no other has the next entries. That allows for a restart. */
+const LEAVING_MS = 5 * 60 * 1000;
 
 /**
  * The next request for a slot. If the leader cannot continue the archived log, the fetcher tries these steps in order.
@@ -32,6 +35,12 @@ const FAILING_MS = 5000;
  * - `restart`: accept a gap, and continue from the end of the leader's log.
  */
 type Step = "next" | "rewind" | "followers" | "restart";
+
+/** A leader that has continued the archived log. It has all entries after `fromIndex`. */
+interface LogSource {
+  readonly node: NodeId;
+  readonly fromIndex: number;
+}
 
 interface Poll {
   readonly slot: number;
@@ -44,6 +53,8 @@ interface Poll {
   leader: NodeId | undefined;
   /** The last node that answered as the slot's leader. Unlike `leader`, it is not cleared when a request fails. */
   lastLeader: NodeId | undefined;
+  /** Undefined unless the slot's leader has answered the last request to it with its log. */
+  source: LogSource | undefined;
   followers: NodeId[];
   /** These three are monotonic times. `answeredMs` is the send time of the last request that the leader answered. */
   dueMs: number;
@@ -70,6 +81,7 @@ export class LogFetcher {
       refusals: 0,
       leader: undefined,
       lastLeader: undefined,
+      source: undefined,
       followers: [],
       dueMs: never,
       answeredMs: never,
@@ -108,6 +120,10 @@ export class LogFetcher {
   findLastLeader(slot: number): { readonly node: NodeId; readonly answeredMs: number } | undefined {
     const { lastLeader, answeredMs } = this.#polls[slot] as Poll;
     return lastLeader && { node: lastLeader, answeredMs };
+  }
+
+  findSource(slot: number): LogSource | undefined {
+    return this.#polls[slot]?.source;
   }
 
   /** Makes the next round poll all slots. */
@@ -177,19 +193,29 @@ export class LogFetcher {
   #take(poll: Poll, answer: SlotAnswer, { node, askedMs }: { node: NodeId; askedMs: number }): boolean {
     const { state, entries } = answer;
     const { step, slot } = poll;
-    if (state === "refused" || (step === "followers" && entries.length === 0)) {
-      this.#noteRefusal(poll, node, "it does not lead the slot");
-      return step === "followers";
+    if (state === "refused") {
+      this.#noteRefusal(poll, node, step === "followers" ? "its replica is not ready" : "it does not lead the slot");
+      return step === "followers" && poll.step !== "next";
+    }
+    if (step === "followers" && entries.length === 0) {
+      skipFollower(poll);
+      return true;
     }
     if (state === "unknown") {
       poll.leader = node;
-      poll.followers = nodesOfSlot(this.#context, slot).filter((other) => other !== node);
+      poll.source = undefined;
+      // Ask a replica that a move is removing last, because the search waits for it.
+      const others = nodesOfSlot(this.#context, slot).filter((other) => other !== node);
+      poll.followers = others.toSorted((a, b) => Number(this.#isLeaving(slot, a)) - Number(this.#isLeaving(slot, b)));
       poll.step = step === "next" ? "rewind" : poll.followers.length > 0 ? "followers" : "restart";
       return true;
     }
     this.#append(poll, answer);
-    if (step !== "followers")
-      Object.assign(poll, { leader: node, lastLeader: node, answeredMs: askedMs, refusals: 0, failure: "" });
+    poll.failure = "";
+    if (step !== "followers") {
+      Object.assign(poll, { leader: node, lastLeader: node, answeredMs: askedMs, refusals: 0 });
+      if (poll.source?.node !== node) poll.source = { node, fromIndex: answer.from.index };
+    }
     if (entries.length > 0 || state === "more") poll.writtenMs = askedMs;
     poll.dueMs = askedMs + (askedMs - poll.writtenMs < ACTIVE_MS ? 0 : IDLE_POLL_MS);
     poll.step = "next";
@@ -214,13 +240,22 @@ export class LogFetcher {
     }
   }
 
+  /** Whether a move is removing the slot's replica on this node. */
+  #isLeaving(slot: number, node: NodeId): boolean {
+    const { topology, table } = this.#context;
+    const { replicas = [], move } = topology().assignments.get(table.id)?.[slot] ?? {};
+    return replicas.some((replica) => replica.node === node && replica.id === move?.from);
+  }
+
   #noteRefusal(poll: Poll, node: NodeId, why: string): void {
-    if (poll.step === "followers") {
-      poll.followers.shift();
-      if (poll.followers.length === 0) poll.step = "restart";
+    const nowMs = this.#context.clock.monotonicMs();
+    const isOverdue = poll.failure !== "" && nowMs - poll.failedMs >= LEAVING_MS;
+    if (poll.step === "followers" && (isOverdue || !this.#isLeaving(poll.slot, node))) {
+      skipFollower(poll);
       return;
     }
-    if (poll.failure === "") poll.failedMs = this.#context.clock.monotonicMs();
+    poll.source = undefined;
+    if (poll.failure === "") poll.failedMs = nowMs;
     // Prefer the error of the node that the topology names as leader, because it is the most useful.
     if (poll.failure === "" || node === nodesOfSlot(this.#context, poll.slot)[0]) {
       poll.failure = `${nameOfNode(this.#context, node)}: ${why}`;
@@ -230,6 +265,11 @@ export class LogFetcher {
     // Ask the next node for the entries after the archived position again. A new leader may have entries that this node lacked.
     if (this.#context.log.chains[poll.slot] !== undefined) poll.step = "next";
   }
+}
+
+function skipFollower(poll: Poll): void {
+  poll.followers.shift();
+  if (poll.followers.length === 0) poll.step = "restart";
 }
 
 function compare(a: number, b: number): number {

@@ -5,7 +5,7 @@ import { delay } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
 import { MAX_REPORTED_WINDOWS, type TableBackup } from "../../node/meta/api/backup-api.ts";
 import { comparePositions, type SlotPosition } from "../../node/meta/api/backup-moment.ts";
-import type { NodeId, TableId } from "../../node/meta/ids.ts";
+import type { NodeId, ReplicaId, TableId } from "../../node/meta/ids.ts";
 import type { TopologyTable } from "../../node/meta/topology/topology.ts";
 import { MAX_ARCHIVE_SLOTS } from "../../node/wire/replication/archive.ts";
 import type { MomentPlace } from "../archive/chains.ts";
@@ -79,6 +79,24 @@ export class TableArchiver {
       problem: this.#uploader.problem ?? this.#fetcher?.problem ?? this.#copier.problem ?? this.guard.problem,
       ...this.guard.report,
     };
+  }
+
+  /**
+   * Lists the replicas that running moves may remove. A new replica's log begins at its snapshot, so the old replica may have the
+   * only copy of earlier entries. It is released once another replica leads, and the store has the log up to where that one's begins.
+   * Fetched entries do not count, because they are lost if this process dies.
+   */
+  listReleased(): ReplicaId[] {
+    const { topology, table } = this.#context;
+    return (topology().assignments.get(table.id) ?? []).flatMap(({ move, replicas }, slot) => {
+      const source = move && this.#fetcher?.findSource(slot);
+      if (move === undefined || source === undefined) return [];
+      const isStaying = replicas.some(({ id, node }) => node === source.node && id !== move.from);
+      const checkpoint = this.stored?.header.slots[slot];
+      // Without a base copy, no stored log depends on the old replica.
+      const isStored = !checkpoint?.sinceMs || checkpoint.position.index >= source.fromIndex;
+      return isStaying && isStored ? move.from : [];
+    });
   }
 
   /**

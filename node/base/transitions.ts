@@ -49,6 +49,10 @@ export const TRANSITIONS = [
   { name: "declaredAccess", introducedIn: "0.8.0" },
   /** The spec of an unfinished restore names `leaders: Spread`, or else follows its source. 0.7.0 would not store that change alone. */
   { name: "restoreFollowsLeaders", introducedIn: "0.8.0" },
+  /** An archiver reports the replicas that moves may remove, and moves wait for that. An archiver of 0.7.0 would never release one. */
+  { name: "movesAwaitArchiver", introducedIn: "0.8.0" },
+  /** A log object's header ends with the upload time of the object before it. 0.7.0 would take those bytes for damage. */
+  { name: "recordedUploadTimes", introducedIn: "0.8.0" },
 ] as const;
 
 export type Transition = (typeof TRANSITIONS)[number]["name"];

@@ -227,7 +227,7 @@ export class LeaderSession {
     this.sets = this.#makeSets();
     const gateOf = (state: ClusterState) => this.consensus.gateOf(state);
     const { warmings } = this.leadership;
-    this.mover = new Mover({ ...deps, heartbeats: this.heartbeats, warmings, viewOf, gateOf });
+    this.mover = new Mover({ ...deps, heartbeats: this.heartbeats, backups: this.backups, warmings, viewOf, gateOf });
     this.replacer = new NodeReplacer({ viewOf, moves: () => this.mover.summary });
     this.#reports = new NodeReports(this, {
       ...deps,

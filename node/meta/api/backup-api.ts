@@ -6,7 +6,14 @@
 
 import { z } from "zod";
 import { escapeControls } from "../../base/text/escape-controls.ts";
-import { clusterIdSchema, countSchema, MAX_TABLES, tableIdSchema, tableNameSchema } from "../schemas.ts";
+import {
+  clusterIdSchema,
+  countSchema,
+  MAX_TABLES,
+  replicaIdSchema,
+  tableIdSchema,
+  tableNameSchema,
+} from "../schemas.ts";
 import { backupMomentSchema } from "./backup-moment.ts";
 
 export const BACKUP_REPORT_INTERVAL_MS = 1000;
@@ -82,6 +89,9 @@ const namedBackupStateSchema = z.object({
 });
 export type NamedBackupState = z.infer<typeof namedBackupStateSchema>;
 
+/** The most released replicas in one report. That is enough for four of the largest tables to move at once. */
+export const MAX_RELEASED_REPLICAS = 65_536;
+
 export const backupReportSchema = z.object({
   /** A random id that each archiver process generates at startup. */
   run: z.string().regex(/^[0-9a-f]{16}$/),
@@ -98,6 +108,8 @@ export const backupReportSchema = z.object({
   isRetentionLocked: z.literal(true).optional(),
   /** The highest feature level that the archiver knows. The default lets the managers refuse an archiver that names none. */
   maxFeatureLevel: z.int().min(1).default(1),
+  /** The replicas that running moves may remove, because the archive can continue without their logs. 0.7.0 omits the field. */
+  releasedReplicas: z.array(replicaIdSchema).max(MAX_RELEASED_REPLICAS).optional(),
   /** Bytes uploaded since the archiver process started. */
   uploadedBytes: countSchema,
 });

@@ -51,7 +51,7 @@ export type CopyReport = z.infer<typeof copyReportSchema>;
 
 /** A reason why the desired placement cannot be reached. `text` gives the figures and the remedy. */
 const blockerSchema = z.object({
-  /** `TooFewNodes`, `TooFewZones`, `NoRoom`, `NodeAway`, `MoveFailed`, `Cancelled` or `Restored`. Later versions may add others. */
+  /** `TooFewNodes`, `TooFewZones`, `NoRoom`, `NodeAway`, `ArchiveBehind`, `MoveFailed`, `Cancelled` or `Restored`. Later versions may add others. */
   reason: z.string(),
   text: z.string(),
   table: tableNameSchema.optional(),

@@ -5,6 +5,7 @@
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
+import { hasTransition } from "../../../node/base/transitions.ts";
 import {
   ARCHIVE_DAMAGED,
   type BackupProblem,
@@ -17,7 +18,7 @@ import {
   type RestoreStatus,
   type WantedBackup,
 } from "../../../node/meta/api/backup-api.ts";
-import type { TableId } from "../../../node/meta/ids.ts";
+import type { ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import type { ClusterState, TableRecord } from "../core/cluster-state.ts";
 import { lacksMoment } from "./core/backup-moments.ts";
 import { describeBackup, levelOfArchivers, RESUME_MS, SILENT_MS } from "./core/backup-status.ts";
@@ -31,6 +32,7 @@ const MAX_ARCHIVERS = 8;
 interface Archiver {
   readonly report: BackupReport;
   readonly backups: ReadonlyMap<string, NamedBackupState>;
+  readonly released: ReadonlySet<ReplicaId>;
   /** When the archiver's first report arrived, on the monotonic clock. */
   readonly firstMs: number;
   readonly lastMs: number;
@@ -56,6 +58,8 @@ export class BackupBook {
   #reported = { url: "", untilMs: new Map<TableId, number>() };
   /** For each table, the monotonic time at which the current unbroken series of archiver reports began. */
   readonly #reportedSinceMs = new Map<TableId, number>();
+  /** For each table, the monotonic time at which a report last extended its restorable window. */
+  readonly #grownMs = new Map<TableId, number>();
   #hasState = false;
   #isHeldDeclared = false;
   readonly #restores = new Map<TableId, { readonly progress: RestoreProgress; readonly reportedMs: number }>();
@@ -74,6 +78,7 @@ export class BackupBook {
     this.#hasState = true;
     for (const id of this.#reportedSinceMs.keys())
       if (!state.tables.get(id)?.table.isArchived) this.#reportedSinceMs.delete(id);
+    for (const id of this.#grownMs.keys()) if (!state.tables.get(id)?.table.isArchived) this.#grownMs.delete(id);
     const { untilMs } = this.#reported;
     for (const id of untilMs.keys()) if (!state.tables.get(id)?.table.isArchived) untilMs.delete(id);
     for (const id of this.#restores.keys()) if (!state.tables.get(id)?.table.isRestoring) this.#restores.delete(id);
@@ -94,7 +99,8 @@ export class BackupBook {
     if (before) this.uploadedBytes += Math.max(0, report.uploadedBytes - before.report.uploadedBytes);
     const backups = new Map(report.backups.map((backup) => [backup.id, backup]));
     const others = this.#archivers.filter((one) => one !== before && nowMs - one.lastMs < SILENT_MS);
-    const archiver = { report, backups, firstMs: before?.firstMs ?? nowMs, lastMs: nowMs };
+    const released = new Set(report.releasedReplicas);
+    const archiver = { report, backups, released, firstMs: before?.firstMs ?? nowMs, lastMs: nowMs };
     if (this.#expected !== undefined) this.#archivers = [archiver, ...others].slice(0, MAX_ARCHIVERS);
     const wanted = listBackups(state)
       .filter((one) => one.isHeld || one.state !== "failed")
@@ -114,6 +120,7 @@ export class BackupBook {
     const known = this.#reported.untilMs;
     for (const { id, windows, problem } of tables) {
       const last = windows.at(-1);
+      if (last !== undefined && last.untilMs > (known.get(id) ?? 0)) this.#grownMs.set(id, this.#clock.monotonicMs());
       if (last !== undefined) known.set(id, last.untilMs);
       else if (problem?.reason === ARCHIVE_DAMAGED) known.delete(id);
     }
@@ -124,6 +131,18 @@ export class BackupBook {
   /** The highest feature level that all running archivers support. If none is running, the last one that reported decides. */
   get archiverLevel(): number {
     return levelOfArchivers([...this.#running, ...this.#archivers.slice(0, 1)].map(({ report }) => report));
+  }
+
+  /**
+   * Returns undefined if the archive does not need the log of this replica, which a move is about to remove.
+   * Otherwise returns how long the table's archive has not grown, so that the caller can give up on a broken archiver.
+   */
+  findStallMs(table: TableId, replica: ReplicaId): number | undefined {
+    // A table that never had a window has nothing to lose. A newly elected manager cannot know that, and counts from its election.
+    const grownMs = this.#grownMs.get(table) ?? (this.#expected?.isInherited ? this.#expected.sinceMs : undefined);
+    if (grownMs === undefined || this.#running.some(({ released }) => released.has(replica))) return undefined;
+    if (!hasTransition({ featureLevel: this.archiverLevel }, "movesAwaitArchiver")) return undefined;
+    return this.#clock.monotonicMs() - grownMs;
   }
 
   noteHeldDeclared(): void {

@@ -9,6 +9,7 @@ import type { HeartbeatRequest } from "../../../node/meta/api/manager-api.ts";
 import type { MoveSummary } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import type { TopologyNode } from "../../../node/meta/topology/topology.ts";
+import type { BackupBook } from "../backup/backup-book.ts";
 import type { VoterGate } from "../consensus/core/voter-gate.ts";
 import { type ClusterState, usableNodes, withMoves } from "../core/cluster-state.ts";
 import { PLACEMENT_WAIT_MS } from "../core/plan.ts";
@@ -37,6 +38,7 @@ export interface MoverDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly heartbeats: HeartbeatBook;
+  readonly backups: Pick<BackupBook, "findStallMs">;
   readonly warmings: Warmings;
   readonly viewOf: (state: ClusterState) => FailoverView;
   readonly gateOf: (committed: ClusterState) => VoterGate;
@@ -78,6 +80,8 @@ export class Mover {
       electedMs: deps.clock.monotonicMs(),
       progress: this.progress,
       warmings: deps.warmings,
+      backups: deps.backups,
+      isFull: (node) => deps.heartbeats.of(node)?.load?.roomBytes === 0,
       onFailed: (move) => {
         deps.logger.warn({ ...move }, "a move failed and was rolled back");
         this.failed.add(move, this.#roomOf(move.to) + diskBytesOf(this.#loads.of(move.table), move.slot));
@@ -232,6 +236,7 @@ export class Mover {
       ...plan.obstacles,
       ...explainWaits(state, plan.pending, view),
       ...this.running.explainOverdue(state, view),
+      ...this.running.explainArchive(state, view),
       ...this.running.explainRelieved(state),
     ].slice(0, MAX_BLOCKERS);
     const percent = total === undefined ? 100 : Math.min(95, 5 * Math.floor(20 * (1 - left / total)));

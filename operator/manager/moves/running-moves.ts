@@ -10,8 +10,9 @@ import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import { isBarred } from "../../../node/meta/lease-rules.ts";
 import { isMarked } from "../../../node/meta/topology/in-sync-set.ts";
 import type { Replica, SlotAssignment } from "../../../node/meta/topology/topology.ts";
+import type { BackupBook } from "../backup/backup-book.ts";
 import type { VoterGate } from "../consensus/core/voter-gate.ts";
-import type { ClusterState } from "../core/cluster-state.ts";
+import { type ClusterState, isRetired } from "../core/cluster-state.ts";
 import { isOutsideSet, usesSet } from "../core/set-standing.ts";
 import { leaderNodeOf, type PlacedSlot } from "../core/slot-changes.ts";
 import { isInSyncNow, isLed } from "../core/status.ts";
@@ -29,6 +30,8 @@ export interface RunningMovesDeps {
   readonly electedMs: number;
   readonly progress: MoveProgress;
   readonly warmings: Warmings;
+  readonly backups: Pick<BackupBook, "findStallMs">;
+  readonly isFull: (node: NodeId) => boolean;
   readonly onFailed: (move: FailedMove) => void;
 }
 
@@ -43,6 +46,14 @@ const OVERDUE_MS = 60_000;
  * The delay avoids reporting a node that is merely shutting down, which also evicts its leaders.
  */
 const RELIEF_MS = 10_000;
+
+/**
+ * An old replica is kept for the archiver until the table's archive has not grown for this long.
+ * Without a limit, a broken backup would block every drain, long after the node has had to drop that log anyway.
+ */
+const ARCHIVE_STALL_MS = 60 * 60 * 1000;
+/** The same limit if the wait keeps a disk full, or a slot short of a replica. An idle table's archive grows every 30 s. */
+const URGENT_ARCHIVE_STALL_MS = 60_000;
 
 /** The observed progress of one move's hand-over and removal stages. */
 interface Departure {
@@ -145,6 +156,21 @@ export class RunningMoves {
     ];
   }
 
+  /** Returns a blocker for the moves that have kept their old replica for the archiver for OVERDUE_MS. */
+  explainArchive(state: ClusterState, view: FailoverView): Blocker[] {
+    const waiting = findMoving(state).filter((placed) => {
+      const { sinceMs = view.nowMs } = this.#departures.get(placed.slot.move?.from) ?? {};
+      return view.nowMs - sinceMs >= OVERDUE_MS && this.#awaitsArchiver(state, placed, view);
+    });
+    if (waiting.length === 0) return [];
+    const nodes = namesOf(
+      state,
+      waiting.map(({ slot }) => nodeOf(slot, slot.move?.from)),
+    );
+    const text = `replicas stay on ${listNames(nodes)} until the archiver has stored their logs: check the backup in \`pika status\`. They are removed once the archive has stalled for an hour, which can leave a gap in it`;
+    return [{ reason: "ArchiveBehind", text, nodes }];
+  }
+
   /**
    * Returns a blocker for moves that cannot finish, because the old replica leads its slot and no other node may take over.
    * This happens when a user has run `pika handover` on all the slot's other nodes, so that none of them may lead.
@@ -189,7 +215,24 @@ export class RunningMoves {
     // A slot has one move at a time, so a move that waits for a dead node would block that node's drain for ever.
     const isGivenUp = (node: NodeId) => !view.isAlive(node) && !isAllowed(record, state.nodes.get(node)?.node);
     if (group.some((placed) => waitsOnlyFor(placed.slot, isGivenUp))) return abandonMove;
-    return group.every((placed) => this.#mayRemove(state, placed, view)) ? finishMove : undefined;
+    const isDone = (placed: PlacedSlot) =>
+      this.#mayRemove(state, placed, view) && !this.#awaitsArchiver(state, placed, view);
+    return group.every(isDone) ? finishMove : undefined;
+  }
+
+  /**
+   * Whether the old replica must stay, because it may have the only copy of log entries that the archive lacks.
+   * It stays in the topology, so a drain, a scale-in and a replacement of volumes wait too.
+   */
+  #awaitsArchiver(state: ClusterState, { table, slot }: PlacedSlot, view: FailoverView): boolean {
+    const from = slot.replicas.find(({ id }) => id === slot.move?.from);
+    if (from === undefined || from.isLearner || isRetired(state, from.node)) return false;
+    if (!state.tables.get(table)?.table.isArchived) return false;
+    const stallMs = this.#deps.backups.findStallMs(table, from.id);
+    if (stallMs === undefined) return false;
+    // A slot has one move at a time, so this one would also delay the replacement of a dead node's replica.
+    const isUrgent = this.#deps.isFull(from.node) || slot.replicas.some(({ node }) => this.#isLongDown(node, view));
+    return stallMs < (isUrgent ? URGENT_ARCHIVE_STALL_MS : ARCHIVE_STALL_MS);
   }
 
   #failureOf(state: ClusterState, slot: SlotAssignment, view: FailoverView): string | undefined {

@@ -80,6 +80,9 @@ export class ArchiverWorld {
   reportedMs = 0;
   table: TopologyTable | undefined = ORDERS;
   leader = 0;
+  /** The nodes that have replicas in the topology, and the one of them that a move is removing. */
+  holders = NODES;
+  leaving: number | undefined;
   epoch = 1;
   featureLevel = MAX_FEATURE_LEVEL;
   readonly #prng: Prng;
@@ -121,8 +124,9 @@ export class ArchiverWorld {
   get topology(): Topology {
     const assignments = this.slots.map((slot) => ({
       term: this.#term,
-      leader: this.leader,
-      replicas: NODES.map((node) => ({ id: replicaOf(node, slot), node: nodeIdOf(node + 1) })),
+      leader: this.holders.indexOf(this.leader),
+      replicas: this.holders.map((node) => ({ id: replicaOf(node, slot), node: nodeIdOf(node + 1) })),
+      ...(this.leaving !== undefined && { move: { from: replicaOf(this.leaving, slot) } }),
     }));
     return topologyWith({
       epoch: this.epoch,
