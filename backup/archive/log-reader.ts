@@ -110,16 +110,20 @@ export async function* listLogsBackwards(
   }
 }
 
-/** The keys of the `count` newest log objects, newest first. */
-export async function newestLogKeys(
+/** The `count` newest log objects, newest first. */
+export async function newestLogs(
   store: ObjectStore,
   table: string,
   { count, nearMs, signal }: EndSearch & { readonly count: number },
-): Promise<string[]> {
-  const keys: string[] = [];
-  for await (const { key } of listLogsBackwards(store, table, { nearMs, signal })) {
-    if (keys.length < count) keys.push(key);
-    if (keys.length >= count) break;
+): Promise<ListedLog[]> {
+  const logs: ListedLog[] = [];
+  for await (const log of listLogsBackwards(store, table, { nearMs, signal })) {
+    if (logs.length < count) logs.push(log);
+    if (logs.length >= count) break;
   }
-  return keys;
+  return logs;
+}
+
+export async function newestLogKeys(...search: Parameters<typeof newestLogs>): Promise<string[]> {
+  return (await newestLogs(...search)).map(({ key }) => key);
 }

@@ -1,6 +1,7 @@
 /**
  * Detects wrong clocks around the time to restore, by comparing the times in the log objects' keys with their upload times
  * (docs/decisions/0058-restores-and-clocks.md). This machine's clock is not used.
+ * In a copied archive, it takes the upload times from the objects' headers (recorded-times.ts).
  * It also finds later log objects that the restore needs because a node's clock went back.
  */
 
@@ -15,6 +16,7 @@ import { listLogs, listLogsBackwards, readLogHeader } from "./log-reader.ts";
 import { lastLogKey, logKeyBefore, parseStamp } from "./names.ts";
 import type { LogHeader, LogRun } from "./objects.ts";
 import { readAhead } from "./read-ahead.ts";
+import { RecordedTimes } from "./recorded-times.ts";
 
 /**
  * Limits the search for wrong clocks after the requested time. It stops once this many log objects have had plausible times.
@@ -22,6 +24,8 @@ import { readAhead } from "./read-ahead.ts";
  */
 const ORDINARY_OBJECTS = 5000;
 const FIRST_SUSPECTS = 64;
+/** How many log objects from the requested time on are checked for being copies. */
+const SAMPLED_OBJECTS = 4;
 /** A running archiver stores a write within this time, even if the store is slow. */
 const STORED_WITHIN_MS = 10_000;
 /**
@@ -42,12 +46,19 @@ export interface LastStoredLog extends HeadedLog {
   readonly isBeforeOutage: boolean;
 }
 
+interface NewestLog extends TimedLog {
+  /** Set if the object is a copy, and `storedMs` is only an estimate of its original upload time. */
+  readonly isEstimated?: true;
+}
+
 interface Surroundings {
   readonly evidence: ClockEvidence;
-  readonly newest: TimedLog;
+  readonly newest: NewestLog;
   /** `earlier` has the last log objects before the moment, and `later` has the objects from the moment on. Both are oldest first. */
   readonly earlier: readonly TimedLog[];
   readonly later: readonly TimedLog[];
+  /** Set if the objects around the moment are copies, whose listed upload times must be corrected. */
+  readonly recorded: RecordedTimes | undefined;
 }
 
 async function take<T>(items: AsyncIterable<T>, count: number): Promise<T[]> {
@@ -72,6 +83,16 @@ function listBefore(
 ): AsyncIterable<TimedLog> {
   const from = timeMs === undefined ? {} : { from: lastLogKey(folder, Math.max(0, timeMs - 1)) };
   return listLogsBackwards(store, folder, { ...call, ...from });
+}
+
+/**
+ * No object records the upload time of the newest one.
+ * In a copied archive, assume that the clocks differed by as much as for the object before it.
+ */
+function estimateNewest(newest: TimedLog, previous: TimedLog | undefined, times: RecordedTimes): NewestLog {
+  const original = previous && times.correct(previous);
+  if (original === undefined || original === previous) return newest;
+  return { ...newest, storedMs: newest.timeMs - leadOf(original), isEstimated: true };
 }
 
 /** Whether every slot has a base copy and an unbroken log up to this checkpoint. */
@@ -108,21 +129,34 @@ export class LogTimes {
     call: StoreCall = {},
   ): Promise<LogTimes | undefined> {
     const { folder, timeMs } = place;
-    const [[oldest], newest, earlier] = await Promise.all([
-      take(listLogs(store, folder, { ...call, pageSize: 2 }), 1),
-      findLastLog(store, { folder }, call),
+    const listLater = (pageSize?: number) =>
+      listLogs(store, folder, {
+        ...call,
+        ...(pageSize && { pageSize }),
+        after: logKeyBefore(folder, Math.max(0, timeMs)),
+      });
+    const [first, last, before, after] = await Promise.all([
+      take(listLogs(store, folder, { ...call, pageSize: 2 }), 2),
+      take(listBefore(store, { folder, timeMs: undefined }, call), 2),
       take(listBefore(store, place, call), PACED_OBJECTS),
+      take(listLater(SAMPLED_OBJECTS), SAMPLED_OBJECTS),
     ]);
-    if (oldest === undefined || newest === undefined) return undefined;
-    const evidence = new ClockEvidence(oldest, newest);
+    if (first[0] === undefined || last[0] === undefined) return undefined;
+    // Reading every header is slow, so first check on a few objects whether the listing's times are the original ones.
+    const times = new RecordedTimes(store, call);
+    await times.learn([...first.slice(1), last[0], ...before, ...after]);
+    const recorded = [...before, ...after].some((log) => times.correct(log) !== log) ? times : undefined;
+    const newest = estimateNewest(last[0], last[1], times);
+    const earlier = before.map((log) => times.correct(log));
+    const evidence = new ClockEvidence(times.correct(first[0]), newest);
     const later: TimedLog[] = [];
     let ordinaryCount = 0;
-    for await (const log of listLogs(store, folder, { ...call, after: logKeyBefore(folder, Math.max(0, timeMs)) })) {
+    for await (const log of recorded?.correctAll(listLater()) ?? listLater()) {
       const isOdd = evidence.isAhead(log) || isForced(log, later.at(-1));
       later.push(log);
       if (!isOdd && ++ordinaryCount === ORDINARY_OBJECTS) break;
     }
-    return new LogTimes(store, { ...place, evidence, newest, earlier: earlier.reverse(), later }, call);
+    return new LogTimes(store, { ...place, evidence, newest, earlier: earlier.reverse(), later, recorded }, call);
   }
 
   /** Warnings for the user that do not prevent the restore. */
@@ -163,13 +197,16 @@ export class LogTimes {
    */
   async findStored(): Promise<LastStoredLog | undefined> {
     const { timeMs } = this.#place;
-    const [store, place, call, { later }] = [this.#store, this.#place, this.#call, this.#around];
+    const [store, place, call, { later, recorded }] = [this.#store, this.#place, this.#call, this.#around];
     async function* newestFirst(): AsyncGenerator<TimedLog> {
       yield* later.toReversed();
-      yield* listBefore(store, place, call);
+      const earlier = listBefore(store, place, call);
+      yield* recorded?.correctAll(earlier) ?? earlier;
     }
     let next: TimedLog[] = [];
     for await (const listed of newestFirst()) {
+      // No object records the upload of a copy's newest object, so that cannot show that the store had nothing more by then.
+      if (listed.key === this.#around.newest.key && this.#around.newest.isEstimated) continue;
       if (!isStoredBy(listed, timeMs)) {
         next = [listed, ...next].slice(0, RESUMING_OBJECTS);
         continue;

@@ -201,7 +201,7 @@ async function findByStore(
   if (found[0] !== undefined) return found[0];
   const problem = `by the store's clock, ${formatTime(timeMs)} is not between two log objects that restore table ${name}`;
   const remedy =
-    "choose another time, or omit --time for the latest moment. A copied archive has the times of its copying";
+    "choose another time, or omit --time for the latest moment. Copied objects below feature level 8 have the times of their copying";
   throw new OperatingError("TimeOutsideWindow", `${problem}; ${remedy}`, { data: { timeMs, latestMs: 0 } });
 }
 

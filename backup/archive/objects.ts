@@ -7,7 +7,9 @@ import { z } from "zod";
 import { ByteReader } from "../../node/base/bytes/byte-reader.ts";
 import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { codeOf, messageOf } from "../../node/base/errors.ts";
+import { hasTransition } from "../../node/base/transitions.ts";
 import { backupNameSchema } from "../../node/meta/api/backup-api.ts";
+import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import {
   anySlotCountSchema,
   clusterIdSchema,
@@ -147,7 +149,7 @@ export type SlotCheckpoint = ValueOf<typeof SLOT_CHECKPOINT>;
 const RUN = record({ slot: U16, previous: POSITION, last: POSITION, firstMs: U64, lastMs: U64, sizeBytes: U64 });
 export type LogRun = ValueOf<typeof RUN>;
 
-const LOG_HEADER = record({
+const LOG_FIELDS = record({
   /** The spans that can be restored, both ends included, oldest first. */
   windows: list(record({ fromMs: U64, untilMs: U64 })),
   /** The size of the entries archived since the newest round of base copies began. */
@@ -160,7 +162,30 @@ const LOG_HEADER = record({
    */
   runs: list(RUN),
 });
-export type LogHeader = ValueOf<typeof LOG_HEADER>;
+
+/** A log object's two times: `timeMs` is in its key, and `storedMs` is its upload time by the store's clock. */
+const UPLOAD = record({ timeMs: U64, storedMs: U64 });
+export type LogUpload = ValueOf<typeof UPLOAD>;
+
+export interface LogHeader extends ValueOf<typeof LOG_FIELDS> {
+  /**
+   * The upload of the object before this one. Unlike the store's own record, it survives when the archive is copied.
+   * Absent below feature level 8, in a table's first object, and if the store did not report the time.
+   */
+  readonly previousUpload?: LogUpload | undefined;
+}
+
+const LOG_HEADER: Layout<LogHeader> = {
+  leastBytes: LOG_FIELDS.leastBytes,
+  write(out, header) {
+    LOG_FIELDS.write(out, header);
+    if (header.previousUpload !== undefined) UPLOAD.write(out, header.previousUpload);
+  },
+  read(input) {
+    const fields = LOG_FIELDS.read(input);
+    return input.remaining === 0 ? fields : { ...fields, previousUpload: UPLOAD.read(input) };
+  },
+};
 
 const PART_HEADER = record({ slot: U16, timeMs: U64, part: U32, entryCount: U64 });
 export type PartHeader = ValueOf<typeof PART_HEADER>;
@@ -193,8 +218,10 @@ function decode<T>(layout: Layout<T>, plain: StoredObject): T {
  * Encodes a log object.
  * @param body the log entries of `header.runs`. Each is a u32 length followed by the entry (docs/formats/binlog.md).
  */
-export function packLog(header: LogHeader, body: Buffer, level?: number): Promise<Buffer> {
-  return packContainer("log", { header: encode(LOG_HEADER, header), body }, level);
+export function packLog(header: LogHeader, body: Buffer, level: number = MAX_FEATURE_LEVEL): Promise<Buffer> {
+  const isRecording = hasTransition({ featureLevel: level }, "recordedUploadTimes");
+  const written = isRecording ? header : { ...header, previousUpload: undefined };
+  return packContainer("log", { header: encode(LOG_HEADER, written), body }, level);
 }
 
 /** Decodes a log object's header. Needs the object's bytes only up to `headerEndOf`. */

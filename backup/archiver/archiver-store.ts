@@ -5,7 +5,7 @@
  */
 
 import { codeOf } from "../../node/base/errors.ts";
-import type { ObjectStore, StoreCall } from "../store/object-store.ts";
+import type { ObjectStore, PutCall } from "../store/object-store.ts";
 
 /**
  * The error codes with which a store refuses to overwrite an object.
@@ -14,7 +14,7 @@ import type { ObjectStore, StoreCall } from "../store/object-store.ts";
 const OVERWRITE_REFUSALS: ReadonlySet<string | undefined> = new Set(["ObjectLocked", "StoreAccessDenied"]);
 
 export function createArchiverStore(store: ObjectStore, countUpload: (sizeBytes: number) => void): ObjectStore {
-  const put = async (key: string, bytes: Buffer, call?: StoreCall): Promise<void> => {
+  const put = async (key: string, bytes: Buffer, call?: PutCall): Promise<void> => {
     try {
       await store.put(key, bytes, call);
     } catch (error) {

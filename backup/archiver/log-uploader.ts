@@ -5,9 +5,9 @@
 
 import { codeOf } from "../../node/base/errors.ts";
 import { type BackupProblem, IDLE_SEAL_MS, type RestorableWindow } from "../../node/meta/api/backup-api.ts";
-import { newestLogKeys, readLogHeader } from "../archive/log-reader.ts";
+import { newestLogs, readLogHeader } from "../archive/log-reader.ts";
 import { logKey, parseStamp } from "../archive/names.ts";
-import { type LogHeader, packLog } from "../archive/objects.ts";
+import { type LogHeader, type LogUpload, packLog } from "../archive/objects.ts";
 import { Retrier } from "./retrier.ts";
 import { archiveLevel, type TableContext } from "./table-context.ts";
 import { TableDescriber } from "./table-describer.ts";
@@ -37,6 +37,8 @@ export class LogUploader {
   /** The monotonic time at which the last log object was built. */
   #sealedMs = Number.NEGATIVE_INFINITY;
   #isWanted = false;
+  /** The upload of the newest log object, which the next one records. Undefined if the store has not reported its time. */
+  #lastUpload: LogUpload | undefined;
 
   constructor(context: TableContext) {
     this.#context = context;
@@ -54,11 +56,16 @@ export class LogUploader {
     await this.#retrier.run(signal, async () => {
       // List before writing, to get a clear error if the bucket is missing.
       // Some servers would answer a write with "access denied".
-      const keys = await newestLogKeys(store, folder, { count: RESUMED_HEADERS, nearMs: clock.wallMs(), signal });
-      const found = await this.#readHeaders(keys, signal);
+      const logs = await newestLogs(store, folder, { count: RESUMED_HEADERS, nearMs: clock.wallMs(), signal });
+      const found = await this.#readHeaders(
+        logs.map(({ key }) => key),
+        signal,
+      );
+      const { timeMs = 0, storedMs = 0 } = logs[0] ?? {};
+      this.#lastUpload = storedMs > 0 ? { timeMs, storedMs: Math.floor(storedMs) } : undefined;
       log.resume(
         found.map(({ header }) => header),
-        parseStamp(keys[0] ?? "")?.timeMs ?? 0,
+        timeMs,
       );
       await this.#describer.describe(signal);
       this.stored = found[0];
@@ -100,10 +107,15 @@ export class LogUploader {
     const { timeMs, header, body, sizeBytes, window } = log.seal();
     try {
       const key = logKey(folder, { timeMs, run });
-      const bytes = await packLog(header, Buffer.concat(body), archiveLevel(this.#context));
+      const previousUpload = this.#lastUpload;
+      this.#lastUpload = undefined;
+      const onStored = (storedMs: number): void => {
+        if (storedMs > 0) this.#lastUpload = { timeMs, storedMs: Math.floor(storedMs) };
+      };
+      const bytes = await packLog({ ...header, previousUpload }, Buffer.concat(body), archiveLevel(this.#context));
       await this.#retrier.run(signal, async () => {
         await this.#describer.describe(signal);
-        await store.put(key, bytes, { signal });
+        await store.put(key, bytes, { signal, onStored });
       });
       this.stored = { key, header, window };
     } finally {

@@ -10,7 +10,7 @@ import { dirname, join } from "node:path";
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { syncDirectoryInBackground } from "../../node/base/files/whole-file.ts";
-import type { ListCall, ListedObject, ObjectStore, StoreCall } from "./object-store.ts";
+import type { ListCall, ListedObject, ObjectStore, PutCall, StoreCall } from "./object-store.ts";
 
 const INCOMING = ".incoming";
 /** A temporary file in `.incoming/` is deleted at this age, on the assumption that its writer has died. */
@@ -84,7 +84,7 @@ export class DirectoryStore implements ObjectStore {
     this.#clock = deps.clock;
   }
 
-  put(key: string, bytes: Buffer, call: StoreCall = {}): Promise<void> {
+  put(key: string, bytes: Buffer, call: PutCall = {}): Promise<void> {
     return this.#run(`write ${key} to`, call, async () => {
       const path = this.#pathOf(key);
       const temporary = join(this.#root, INCOMING, randomUUID());
@@ -100,6 +100,8 @@ export class DirectoryStore implements ObjectStore {
         throw error;
       }
       await syncDirectoryInBackground(dirname(path));
+      const status = call.onStored && (await stat(path).catch(ignoreMissing));
+      if (status) call.onStored?.(Math.floor(status.mtimeMs));
     });
   }
 

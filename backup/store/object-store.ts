@@ -41,6 +41,11 @@ export interface StoreCall {
   readonly signal?: AbortSignal | undefined;
 }
 
+export interface PutCall extends StoreCall {
+  /** Receives the upload time by the store's clock, accurate to a second, if the store reports it. That costs no request. */
+  readonly onStored?: (storedMs: number) => void;
+}
+
 export interface ListCall extends StoreCall {
   /** Skips the keys up to and including this one. */
   readonly after?: string;
@@ -55,7 +60,7 @@ export interface ObjectStore {
   readonly isVersioned?: boolean;
   /** The time of the last listing by the store's clock, accurate to a second. Undefined if the store does not report it. */
   readonly listedMs?: number | undefined;
-  put(key: string, bytes: Buffer, call?: StoreCall): Promise<void>;
+  put(key: string, bytes: Buffer, call?: PutCall): Promise<void>;
   /** The object, or its first `maxBytes`. Undefined if there is no such object. */
   get(key: string, call?: StoreCall & { readonly maxBytes?: number }): Promise<Buffer | undefined>;
   /** Lists all objects below `folder` recursively, sorted by key. `folder` is "" or ends with `/`. */

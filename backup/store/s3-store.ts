@@ -18,7 +18,7 @@ import {
 import { backoffMs } from "../../node/base/backoff.ts";
 import { type Clock, delay } from "../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
-import type { ListCall, ListedObject, ObjectStore, StoreCall } from "./object-store.ts";
+import type { ListCall, ListedObject, ObjectStore, PutCall, StoreCall } from "./object-store.ts";
 import { statusOf } from "./request-failures.ts";
 import { type BucketClient, type ClientOptions, createBucketClient } from "./s3-client.ts";
 import { explainS3Failure } from "./s3-failures.ts";
@@ -47,6 +47,12 @@ async function readBody(body: Readable, maxBytes: number): Promise<Buffer> {
   return Buffer.concat(chunks, Math.min(size, maxBytes));
 }
 
+/** Returns the time of a reply by the store's clock, from its Date header. */
+function dateOf({ response }: { readonly response: unknown }): number | undefined {
+  const { headers } = response as { readonly headers?: { readonly date?: string } };
+  return Date.parse(headers?.date ?? "") || undefined;
+}
+
 class S3Store implements ObjectStore {
   readonly label: string;
   isVersioned = false;
@@ -67,7 +73,7 @@ class S3Store implements ObjectStore {
     this.#clock = deps.clock;
   }
 
-  async put(key: string, bytes: Buffer, call: StoreCall = {}): Promise<void> {
+  async put(key: string, bytes: Buffer, call: PutCall = {}): Promise<void> {
     const { sseAlgorithm, sseKmsKeyId } = this.#options;
     const object = {
       ...this.#locate(key),
@@ -75,9 +81,19 @@ class S3Store implements ObjectStore {
       ServerSideEncryption: (sseAlgorithm || undefined) as ServerSideEncryption | undefined,
       SSEKMSKeyId: sseKmsKeyId || undefined,
     };
+    let storedMs: number | undefined;
     const put = (send: SendOptions, hasMd5: boolean) => {
       const md5 = hasMd5 ? { ContentMD5: createHash("md5").update(bytes).digest("base64") } : {};
-      return this.#client.sdk.send(new PutObjectCommand({ ...object, ...md5 }), send);
+      const command = new PutObjectCommand({ ...object, ...md5 });
+      command.middlewareStack.add(
+        (next) => async (request) => {
+          const result = await next(request);
+          storedMs = dateOf(result);
+          return result;
+        },
+        { step: "deserialize" },
+      );
+      return this.#client.sdk.send(command, send);
     };
     await this.#retry(`write ${key} to`, { signal: call.signal, isPut: true }, (send) =>
       put(send, this.#needsMd5).catch((error: unknown) => {
@@ -86,6 +102,7 @@ class S3Store implements ObjectStore {
         return put(send, true);
       }),
     );
+    if (storedMs !== undefined) call.onStored?.(storedMs);
   }
 
   get(key: string, call: StoreCall & { readonly maxBytes?: number } = {}): Promise<Buffer | undefined> {
@@ -176,8 +193,7 @@ class S3Store implements ObjectStore {
     command.middlewareStack.add(
       (next) => async (request) => {
         const result = await next(request);
-        const { headers } = result.response as { readonly headers?: { readonly date?: string } };
-        this.listedMs = Date.parse(headers?.date ?? "") || undefined;
+        this.listedMs = dateOf(result);
         return result;
       },
       { step: "deserialize" },

@@ -35,6 +35,17 @@ export function leadOf({ timeMs, storedMs = 0 }: TimedLog): number {
   return storedMs < EARLIEST_STORED_MS ? 0 : timeMs - storedMs;
 }
 
+/**
+ * Returns the object with its recorded upload time, if the store lists a later one or none, as in a copied archive.
+ * Otherwise returns `log` itself.
+ */
+export function withRecordedTime(log: TimedLog, recordedMs: number | undefined): TimedLog {
+  const { storedMs = 0 } = log;
+  if (recordedMs === undefined) return log;
+  const isCopy = storedMs < EARLIEST_STORED_MS || storedMs > recordedMs + 2 * RESOLUTION_MS;
+  return isCopy ? { ...log, storedMs: recordedMs } : log;
+}
+
 /** Returns the object's upload time, or the time in its key if the upload time is unknown. */
 export function uploadTimeOf(log: TimedLog): number {
   return log.timeMs - leadOf(log);

@@ -4,7 +4,7 @@
  */
 
 import { delay } from "../../../node/base/clock.ts";
-import type { ListCall, ListedObject, ObjectStore, StoreCall } from "../../store/object-store.ts";
+import type { ListCall, ListedObject, ObjectStore, PutCall, StoreCall } from "../../store/object-store.ts";
 import type { ArchiverContext } from "../table-context.ts";
 
 /** Each request counts as this many bytes, so that one rate limits both requests and bytes. */
@@ -55,7 +55,7 @@ export class ThrottledStore implements ObjectStore {
     return await this.#context.store.listFolders(folder, call);
   }
 
-  put(key: string, bytes: Buffer, call?: StoreCall): Promise<void> {
+  put(key: string, bytes: Buffer, call?: PutCall): Promise<void> {
     return this.#context.store.put(key, bytes, call);
   }
 

@@ -62,6 +62,15 @@ test("log objects and base copy parts round-trip through packing and unpacking",
   );
 });
 
+test("a log object records the previous upload from level 8 on, and has the bytes of 0.7.0 at level 7", async () => {
+  const fields = { windows: [], logBytes: 5, slots: [], runs: [] };
+  const header = { ...fields, previousUpload: { timeMs: 1, storedMs: 2 } };
+  const [old, current] = await Promise.all([packLog(header, Buffer.alloc(0), 7), packLog(header, Buffer.alloc(0), 8)]);
+  expect((await unpackHeader("log", { key, bytes: old })).toString("hex")).toBe("0000000000000000050000");
+  expect((await readLog(old)).header).toStrictEqual(fields);
+  expect((await readLog(current)).header).toStrictEqual(header);
+});
+
 test("an object with mutated contents and a valid checksum is either parsed or refused as damaged", async () => {
   const anyEdit = fc.record({
     isOfBody: fc.boolean(),

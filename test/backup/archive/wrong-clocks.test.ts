@@ -14,18 +14,19 @@ import { budget } from "../../support/random-budget.ts";
 const HOUR_MS = 3_600_000;
 const REFUSAL = { code: "ClockWrong", message: expect.stringMatching(/clock was wrong.*--clock store/) };
 
-async function startWorld(): Promise<ArchiverWorld> {
+async function startWorld(featureLevel?: number): Promise<ArchiverWorld> {
   const world = await ArchiverWorld.create();
+  world.featureLevel = featureLevel ?? world.featureLevel;
   world.startArchiver();
   await world.archived();
   await writeAndStore(world);
   return world;
 }
 
-/** Copies the archive into a new store, in which every object has an upload time one week later. */
-async function copyOf(world: ArchiverWorld): Promise<{ store: MemoryObjectStore }> {
+/** Copies the archive into a new store, in which every object has a new upload time. */
+async function copyOf(world: ArchiverWorld, laterMs = 7 * DAY_MS): Promise<{ store: MemoryObjectStore }> {
   const store = new MemoryObjectStore();
-  store.clock = { wallMs: () => world.clock.wallMs() + 7 * DAY_MS };
+  store.clock = { wallMs: () => world.clock.wallMs() + laterMs };
   for (const [key, bytes] of world.store.objects) await store.put(key, bytes);
   return { store };
 }
@@ -61,6 +62,38 @@ describe.each([
   });
 });
 
+test.each([
+  ["a week later", 7 * DAY_MS],
+  ["before 2020", -20 * 365 * DAY_MS],
+])(
+  "a copy whose objects are dated %s still shows a wrong clock, also across a restart of the archiver",
+  async (_, laterMs) => {
+    const world = await startWorld();
+    const beforeMs = await writeAndStore(world);
+    await writeAndStore(world);
+    world.offsetsMs.nodes[0] = HOUR_MS;
+    await writeAndStore(world);
+    world.offsetsMs.nodes[0] = 0;
+    const timeMs = await writeAndStore(world, 100);
+    world.archivers[0]?.kill();
+    world.startArchiver();
+    await writeAndStore(world);
+    const lastMs = await writeAndStore(world);
+    const copy = await copyOf(world, laterMs);
+    await expect(restoredIndexes(copy, { timeMs })).rejects.toMatchObject(REFUSAL);
+    expect(await restoredIndexes(copy, { timeMs, clock: "store" })).toEqual(indexesAt(world, timeMs));
+    expect(await restoredIndexes(copy, { timeMs: beforeMs })).toEqual(indexesAt(world, beforeMs));
+    expect(await restoredIndexes(copy, { timeMs: beforeMs, clock: "store" })).toEqual(indexesAt(world, beforeMs));
+    // The upload time of the newest object is unknown, so the store may have had it by then.
+    await expect(restoredIndexes(copy, { timeMs: lastMs, clock: "store" })).rejects.toMatchObject({
+      code: "TimeOutsideWindow",
+    });
+    const latest = await PlannedRestore.begin(copy);
+    expect(await latest.finish()).toEqual(indexesAt(world, lastMs));
+    expect(latest.plan.moment.timeMs).toBeLessThan(lastMs);
+  },
+);
+
 test("if the leader's clock was ahead from the start, a restore by time reports the wrong clock, and works by the store's clock", async () => {
   const world = await ArchiverWorld.create();
   world.offsetsMs.nodes[0] = HOUR_MS;
@@ -71,21 +104,27 @@ test("if the leader's clock was ahead from the start, a restore by time reports 
   expect(await restoredIndexes(world, { timeMs, clock: "store" })).toEqual(indexesAt(world, timeMs));
 });
 
-test("a restore includes the writes made after an idle leader's wrong clock extended the window into the future", async () => {
-  const world = await startWorld();
-  world.offsetsMs.nodes[0] = HOUR_MS;
-  await world.until(() => (world.report?.windows.at(-1)?.untilMs ?? 0) > world.clock.wallMs() + HOUR_MS / 2);
-  await world.failOver(1);
-  const timeMs = await writeAndStore(world, 100);
-  const lastMs = await writeAndStore(world);
-  const copy = await copyOf(world);
-  expect(await restoredIndexes(copy, { timeMs })).toEqual(indexesAt(world, timeMs));
-  for (const archive of [world, copy]) {
-    const latest = await PlannedRestore.begin(archive);
-    expect(await latest.finish()).toEqual(indexesAt(world, lastMs));
-    expect(latest.plan.moment.timeMs).toBeLessThan(lastMs);
-  }
-});
+test.each([7, 8])(
+  "at level %i, a restore includes the writes made after an idle leader's wrong clock extended the window into the future",
+  async (level) => {
+    const world = await startWorld(level);
+    world.offsetsMs.nodes[0] = HOUR_MS;
+    await world.until(() => (world.report?.windows.at(-1)?.untilMs ?? 0) > world.clock.wallMs() + HOUR_MS / 2);
+    await world.failOver(1);
+    const timeMs = await writeAndStore(world, 100);
+    const lastMs = await writeAndStore(world);
+    const copy = await copyOf(world);
+    // From level 8 on, the copy shows the wrong clock as the original does, so the user must choose a clock.
+    if (level >= 8) await expect(restoredIndexes(copy, { timeMs })).rejects.toMatchObject(REFUSAL);
+    const clock = level >= 8 ? "table" : undefined;
+    expect(await restoredIndexes(copy, { timeMs, clock })).toEqual(indexesAt(world, timeMs));
+    for (const archive of [world, copy]) {
+      const latest = await PlannedRestore.begin(archive);
+      expect(await latest.finish()).toEqual(indexesAt(world, lastMs));
+      expect(latest.plan.moment.timeMs).toBeLessThan(lastMs);
+    }
+  },
+);
 
 test("a restore to a time is refused if the leader's clock was behind then, since it would include later writes", async () => {
   const world = await startWorld();
@@ -95,8 +134,10 @@ test("a restore to a time is refused if the leader's clock was behind then, sinc
   for (let count = 0; count < 6; count++) await writeAndStore(world);
   world.offsetsMs.nodes[0] = 0;
   await writeAndStore(world);
-  await expect(restoredIndexes(world, { timeMs })).rejects.toMatchObject(REFUSAL);
-  expect(await restoredIndexes(world, { timeMs, clock: "store" })).toEqual(indexesAt(world, timeMs));
+  for (const archive of [world, await copyOf(world)]) {
+    await expect(restoredIndexes(archive, { timeMs })).rejects.toMatchObject(REFUSAL);
+    expect(await restoredIndexes(archive, { timeMs, clock: "store" })).toEqual(indexesAt(world, timeMs));
+  }
 });
 
 test.each([

@@ -48,10 +48,12 @@ function describeObjects(store: () => ObjectStore, largeSize: number): void {
     },
   );
 
-  test("lists each object with the time at which it was stored", async () => {
+  test("reports the time at which an object was stored, to its writer and in listings", async () => {
     const clock = new SystemClock();
     const beforeMs = clock.wallMs();
-    await store().put("a/b", Buffer.alloc(1));
+    const reported: number[] = [];
+    await store().put("a/b", Buffer.alloc(1), { onStored: (storedMs) => reported.push(storedMs) });
+    expect(reported).toEqual([expect.toSatisfy((ms: number) => beforeMs - 2000 < ms && ms < clock.wallMs() + 2000)]);
     const [listed] = await Array.fromAsync(store().list(""));
     // S3 gives whole seconds.
     expect(listed?.storedMs).toBeGreaterThan(beforeMs - 2000);

@@ -1,6 +1,6 @@
 /** An object store in memory. It passes the same contract suite as the real ones. */
 
-import type { ListCall, ListedObject, ObjectStore, StoreCall } from "../../../backup/store/object-store.ts";
+import type { ListCall, ListedObject, ObjectStore, PutCall, StoreCall } from "../../../backup/store/object-store.ts";
 import { type Clock, SystemClock } from "../../../node/base/clock.ts";
 
 export type StoreOperation = "put" | "get" | "list" | "delete";
@@ -23,11 +23,12 @@ export class MemoryObjectStore implements ObjectStore {
     this.objects = new Map(objects);
   }
 
-  async put(key: string, bytes: Buffer, call?: StoreCall): Promise<void> {
+  async put(key: string, bytes: Buffer, call?: PutCall): Promise<void> {
     await this.#begin("put", key, call);
     const stored = Buffer.from(bytes);
     storedTimes.set(stored, this.clock.wallMs());
     this.objects.set(key, stored);
+    call?.onStored?.(this.clock.wallMs());
   }
 
   async get(key: string, call?: StoreCall & { readonly maxBytes?: number }): Promise<Buffer | undefined> {
