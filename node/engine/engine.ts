@@ -235,7 +235,8 @@ export class Engine {
     this.keyspaces = new KeyspaceCollector({
       ...background,
       begin: this.#beginFor("garbage"),
-      isBehind: () => this.flusher.writeDelayMs() > 0,
+      relief: () => this.flusher.relief(),
+      isHeldUp: (space) => this.flusher.isStuck || deps.isHeldUp?.(space) === true,
     });
     this.expirer = new Expirer({ ...background, begin: this.#beginFor("expiry"), isHeldUp: deps.isHeldUp });
     this.indexes = new IndexSwitch({ store, dirty, pieces: reads.pieces });

@@ -22,13 +22,13 @@ const LASTING_MS = 180_000;
 
 export interface WatchedPlane {
   readonly replicas: { all(): Iterable<SlotReplica> };
-  readonly engine: Pick<Engine, "slot" | "sweeper">;
+  readonly engine: Pick<Engine, "slot" | "sweeper" | "expirer">;
 }
 
-/** Returns how long the replica's oldest expired record has been waiting for its removal, or 0. */
-export function measureExpiryLagMs(engine: WatchedPlane["engine"], { table, slot, shard }: SlotReplica): number {
-  const space = shard.data.nextExpiryMs <= shard.state.nowMs ? engine.slot(table, slot) : undefined;
-  return space === undefined ? 0 : engine.sweeper.lagMsOf(space);
+/** Returns how long the replica's oldest expired key or field has been waiting for its removal, or 0. */
+export function measureExpiryLagMs(engine: WatchedPlane["engine"], { table, slot }: SlotReplica): number {
+  const space = engine.slot(table, slot);
+  return space === undefined ? 0 : Math.max(engine.sweeper.lagMsOf(space), engine.expirer.lag.measureMs(space));
 }
 
 export class ExpiryWatch {

@@ -13,7 +13,8 @@ import { readU48 } from "../base/bytes/bytes.ts";
 import { readVarint } from "../base/bytes/varint.ts";
 import { FIELD_EXPIRY_SEED } from "../binlog/entry.ts";
 import { Hash } from "../datatypes/collections/hash.ts";
-import type { ExpiredFields } from "../engine/cleanup/expirer.ts";
+import type { ExpiredFields, FieldRefusal } from "../engine/cleanup/expirer.ts";
+import { DirtyAllowance } from "../engine/flush/dirty-allowance.ts";
 import { isRecordTree, recordPayloadStart } from "../engine/format/record-format.ts";
 import type { SlotSpace } from "../engine/slot-space.ts";
 import { MISS } from "../engine/transaction.ts";
@@ -40,6 +41,7 @@ export class FieldReaper implements ExpiredFields {
   readonly #shards: Shards;
   readonly #hash = new Hash();
   readonly #reply: ReplyWriter;
+  readonly #allowance = new DirtyAllowance();
 
   constructor(node: ShardNode, shards: Shards) {
     this.#node = node;
@@ -47,13 +49,19 @@ export class FieldReaper implements ExpiredFields {
     this.#reply = new ReplyWriter(node.deps.memory, { isLimited: false });
   }
 
-  async removeSome(space: SlotSpace, key: DatabaseKey): Promise<number | undefined> {
+  async removeSome(space: SlotSpace, key: DatabaseKey): Promise<number | FieldRefusal> {
     const table = space.table as TableId;
     const loads = this.#shards.openMissLoads(table, "expiry");
     try {
       for (;;) {
         const shard = this.#shards.find(table, space.slot);
-        if (shard === undefined || !this.#mayWrite(shard, key)) return undefined;
+        if (shard?.role !== "leader" || shard.standby !== undefined) return "follows";
+        if (!this.#mayWrite(shard, key)) return "blocked";
+        const relief = this.#allowance.renew(shard.data);
+        if (relief !== undefined) {
+          await relief;
+          continue;
+        }
         const outcome = loads.attempt(() => this.#tryRemove(shard, key, loads));
         if (typeof outcome !== "object") return outcome;
         await Promise.all([outcome.loaded, loads.noteMiss()]);
@@ -63,7 +71,7 @@ export class FieldReaper implements ExpiredFields {
     }
   }
 
-  #tryRemove(shard: SlotShard, key: DatabaseKey, loads: CallLoads): number | Miss | undefined {
+  #tryRemove(shard: SlotShard, key: DatabaseKey, loads: CallLoads): number | Miss | "blocked" {
     const argv = this.#readBatch(shard, key, loads);
     if ("loaded" in argv) return argv;
     return argv.count === 2 ? 0 : this.#execute(shard, argv, loads);
@@ -85,10 +93,8 @@ export class FieldReaper implements ExpiredFields {
     const node = this.#node;
     return (
       shard.isServing &&
-      shard.standby === undefined &&
       !node.heldTables.has(shard.table) &&
       node.deps.refuseForRoom() === undefined &&
-      shard.data.relief() === undefined &&
       !node.draftQueues.has(`${shard.table}/${shard.slot}/${database}/${key.toString("latin1")}`)
     );
   }
@@ -113,13 +119,13 @@ export class FieldReaper implements ExpiredFields {
 
   /**
    * Executes and logs the HDEL, and returns the number of removed fields.
-   * Returns undefined if the HDEL cannot run now, for example because the key is locked.
+   * Returns "blocked" if the HDEL cannot run now, for example because the key is locked.
    */
-  #execute(shard: SlotShard, argv: Argv, loads: CallLoads): number | Miss | undefined {
+  #execute(shard: SlotShard, argv: Argv, loads: CallLoads): number | Miss | "blocked" {
     const node = this.#node;
     const command = node.deps.resolve(argv);
     assert(typeof command !== "string" && command.scope === "data", "HDEL is a command over data");
-    if (node.changes.locks.findBlocking(shard.table, [{ command, argv }]) !== undefined) return undefined;
+    if (node.changes.locks.findBlocking(shard.table, [{ command, argv }]) !== undefined) return "blocked";
     const write: PreparedWrite = {
       command,
       loads,
@@ -135,12 +141,15 @@ export class FieldReaper implements ExpiredFields {
       },
     };
     this.#reply.rewind(0);
+    const { space } = shard.data;
+    const { dirtyBytes } = space;
     const outcome = shard.executePrepared(write, this.#reply);
-    if (outcome === "refused") return undefined;
+    if (outcome === "refused") return "blocked";
     if (outcome !== "done") {
       shard.uncountMiss();
       return outcome;
     }
+    this.#allowance.spend(Math.max(0, space.dirtyBytes - dirtyBytes));
     node.events.announceLast();
     this.#shards.requestEnd();
     return argv.count - 2;

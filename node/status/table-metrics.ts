@@ -85,7 +85,7 @@ function observeKeyspace(observe: Observe): void {
   );
   observe(
     "expiry_lag_seconds",
-    "how long the oldest expired key has waited for its removal, in the leaders and followers here; max over nodes",
+    "how long the oldest expired key or field has waited for its removal, in the leaders and followers here; max over nodes",
     ({ expiryLagMs }) => expiryLagMs / 1000,
   );
 }

@@ -12,6 +12,7 @@
  * - If only some fields of a hash have expired, the `fields` handler removes them. The hash keeps its index entry until then.
  * - If this replica may not remove fields now, for example as a follower, the slot is searched again after a pause.
  *   So a follower that becomes the leader finds the remaining fields.
+ * - Fields that a leader cannot remove count as lag until they are gone, although the search has passed them.
  * - A slot whose keys expire continually is searched about once per `POLL_MS`, not once per key.
  *   Keys that were already due at the last search are removed without that pause.
  */
@@ -38,6 +39,7 @@ import { ignoreDamage, type RangeRead, type RangeSlice } from "../store/store.ts
 import { MISS, View } from "../transaction.ts";
 import type { OverlayTransaction } from "../transactions/overlay-transaction.ts";
 import { findDueDirty } from "./dirty-expiry.ts";
+import { ExpiryLag } from "./expiry-lag.ts";
 
 const POLL_MS = 100;
 /** The most slots that one `turn` handles. Their expiry indexes are read in one request. */
@@ -57,10 +59,13 @@ const RETRY_MS = 500;
 /** The most fields that are removed from one hash before the expirer moves on to the next hash. */
 const TURN_FIELDS = 2048;
 
+/** `follows`: this replica replays the removals of a leader or a standby's source. `blocked`: it leads, but cannot write now. */
+export type FieldRefusal = "follows" | "blocked";
+
 /** The handler for hashes with expired fields. Its methods are called while no transaction is open. */
 export interface ExpiredFields {
-  /** Removes some expired fields by a logged write. Resolves to their number, or to undefined if this replica may not write now. */
-  removeSome(space: SlotSpace, key: DatabaseKey): Promise<number | undefined>;
+  /** Removes some expired fields by a logged write. Resolves to their number, or to the reason why it cannot. */
+  removeSome(space: SlotSpace, key: DatabaseKey): Promise<number | FieldRefusal>;
   /** Called after a hash was removed because its last field had expired. It is called on followers too. */
   noteEmptied(space: SlotSpace, key: DatabaseKey): void;
   /** Returns the number of fields in the record at `buf[start]`, including expired fields. */
@@ -92,13 +97,24 @@ export interface ScannedRecords {
   readonly settleCount: number;
 }
 
+/** A hash with expired fields, and the key of the expiry index that has led to it. */
+interface DueHash extends DatabaseKey {
+  readonly indexKey: Buffer;
+}
+
+/** A slot's oldest hash whose fields the leader could not remove, and when to try it again, in monotonic ms. */
+interface BlockedHash {
+  readonly indexKey: Buffer;
+  retryMs: number;
+}
+
 /** The work that remains after a group of index entries has been visited. */
 interface Remainder {
   /** The index entries whose records were not cached. `loads` has the reads of those records. */
   readonly missed: Buffer[];
   readonly loads: Promise<void>[];
   /** The hashes that have expired fields. */
-  readonly hashes: DatabaseKey[];
+  readonly hashes: DueHash[];
 }
 
 export interface ExpirerDeps extends BackgroundDeps {
@@ -126,7 +142,12 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
    * Listeners are called on followers too. No transaction is open during the call.
    */
   readonly listeners: ((space: SlotSpace, database: number, key: Buffer) => void)[] = [];
+  /** The lag of dirty records and of blocked fields. The sweeper measures that of the stored records. */
+  readonly lag: ExpiryLag;
   readonly #turns: SlotTurns;
+  readonly #blocked = new Map<SlotSpace, BlockedHash>();
+  /** The slot whose dirty records are being removed, and their earliest expiry, which `dirtyExpiryMs` no longer covers. */
+  #dirtySearch: { readonly space: SlotSpace; readonly dueMs: number } | undefined;
   readonly #header = new View("header");
   readonly #whole = new View();
   /** Slots with fields that could not be removed, and when to search them again, in monotonic ms. */
@@ -149,6 +170,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
 
   constructor(deps: ExpirerDeps) {
     super(deps, "expiry", POLL_MS);
+    this.lag = new ExpiryLag(deps.clock, (space) => this.#findOldestDueMs(space));
     this.#turns = new SlotTurns(
       deps,
       (space) => hasDue(space, this.#searchedUpToMs.get(space)) && this.mayRemove(space),
@@ -169,6 +191,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   protected async turn(): Promise<boolean> {
     if (this.#postponed.size > 0) this.#resume(this.#postponed);
     if (this.#damaged.size > 0) this.#resume(this.#damaged);
+    if (this.#blocked.size > 0) await this.#retryBlocked();
     const spaces = this.#takeDueSlots();
     for (const space of spaces) if (space.dirtyExpiryMs <= space.nowMs) await this.#expireDirty(space);
     const searches = spaces
@@ -182,6 +205,39 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
       for (const space of spaces) space.searchedExpiryMs = Number.POSITIVE_INFINITY;
     }
     return spaces.length > 0;
+  }
+
+  #findOldestDueMs(space: SlotSpace): number {
+    const blocked = this.#blocked.get(space);
+    return Math.min(
+      space.dirtyExpiryMs || Number.POSITIVE_INFINITY,
+      this.#dirtySearch?.space === space ? this.#dirtySearch.dueMs : Number.POSITIVE_INFINITY,
+      blocked === undefined ? Number.POSITIVE_INFINITY : expiryKeyTime(blocked.indexKey),
+    );
+  }
+
+  /** Visits each slot's oldest blocked hash again, and forgets it unless it is still blocked. */
+  async #retryBlocked(): Promise<void> {
+    for (const [space, blocked] of [...this.#blocked]) {
+      const { generation, nowMs } = space;
+      const startMs = this.deps.clock.monotonicMs();
+      if (space.isDropped || expiryKeyTime(blocked.indexKey) > nowMs) this.#blocked.delete(space);
+      else if (startMs >= blocked.retryMs && this.mayRemove(space)) {
+        blocked.retryMs = startMs + RETRY_MS;
+        this.pace.chargeTo(space.table);
+        const search = { space, generation, nowMs, reads: [], pace: this.pace };
+        const isDone = await this.#visitAll(search, [blocked.indexKey]);
+        if (isDone && this.#blocked.get(space) === blocked) this.#blocked.delete(space);
+      }
+    }
+  }
+
+  #noteRefusal(space: SlotSpace, indexKey: Buffer, refusal: FieldRefusal): void {
+    const retryMs = this.deps.clock.monotonicMs() + RETRY_MS;
+    if (!this.#postponed.has(space)) this.#postponed.set(space, retryMs);
+    const oldest = this.#blocked.get(space);
+    if (refusal === "blocked" && (oldest === undefined || expiryKeyTime(indexKey) <= expiryKeyTime(oldest.indexKey)))
+      this.#blocked.set(space, { indexKey: copyUnpooled(indexKey), retryMs });
   }
 
   #takeDueSlots(): SlotSpace[] {
@@ -231,7 +287,12 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     const query = { limit: TURN_ENTRIES, hasFields: !this.#postponed.has(space) };
     const { keys, nextMs } = findDueDirty(this.deps.cache.slab, space, query);
     space.dirtyExpiryMs = nextMs;
-    await this.#visitAll({ space, generation, nowMs, reads: [], pace: this.pace }, keys);
+    this.#dirtySearch = { space, dueMs: Math.min(...keys.map((key) => expiryKeyTime(key))) };
+    try {
+      await this.#visitAll({ space, generation, nowMs, reads: [], pace: this.pace }, keys);
+    } finally {
+      this.#dirtySearch = undefined;
+    }
   }
 
   #beginSearch(space: SlotSpace): Search {
@@ -278,14 +339,15 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
   async #visitAll(search: Search, keys: readonly Buffer[]): Promise<boolean> {
     const { space, generation, pace } = search;
     for (let at = 0; at < keys.length; at += GROUP_ENTRIES) {
-      const hashes: DatabaseKey[] = [];
+      const hashes: DueHash[] = [];
       for (let group = keys.slice(at, at + GROUP_ENTRIES); group.length > 0;) {
         if (pace.isOver()) await pace.nextSlice();
         if (space.generation !== generation || space.isDropped || this.isStopped) return false;
         if (space.lastingCount > 0) {
           // No record may be removed while a lasting transaction (`Engine.beginLasting`) is open on the slot.
-          // Mark the slot as due, so that it is searched again afterwards.
-          if (search.scanned === undefined) markDue(space);
+          // Mark the slot as due, so that it is searched again afterwards. An expiry of 0 would hide the lag of its index.
+          if (search.reads.length > 0) space.nextExpiryMs = Math.min(space.nextExpiryMs, space.searchedExpiryMs);
+          else if (search.scanned === undefined) space.dirtyExpiryMs = 0;
           return false;
         }
         const remainder: Remainder = { missed: [], loads: [], hashes };
@@ -305,14 +367,12 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
    * Removes a hash's expired fields, and stops after about TURN_FIELDS.
    * The removal makes the hash dirty, so `#expireDirty` finds it again if expired fields remain.
    */
-  async #removeFields({ space, pace }: Search, key: DatabaseKey): Promise<void> {
+  async #removeFields({ space, pace }: Search, hash: DueHash): Promise<void> {
     for (let total = 0; total < TURN_FIELDS && !this.isStopped;) {
       if (pace.isOver()) await pace.nextSlice();
-      const count = await this.fields?.removeSome(space, key);
-      if (count === undefined && !this.#postponed.has(space)) {
-        this.#postponed.set(space, this.deps.clock.monotonicMs() + RETRY_MS);
-      }
-      if (count === undefined || count === 0) return;
+      const count = (await this.fields?.removeSome(space, hash)) ?? "follows";
+      if (typeof count === "string") return this.#noteRefusal(space, hash.indexKey, count);
+      if (count === 0) return;
       total += count;
       this.expiredFieldCount += count;
     }
@@ -348,7 +408,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     const isVisible = database !== NO_DATABASE && database < DATABASE_COUNT;
     const key = indexKey.subarray(EXPIRY_KEY_OFFSET);
     if (finding === "fields" && isVisible) {
-      remainder.hashes.push({ database, key });
+      remainder.hashes.push({ database, key, indexKey });
       return;
     }
     if (!isDropped && reads.length > 0) {
@@ -399,13 +459,9 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
 }
 
 /** Makes the expirer search the slot. Only a sweep changes the next expiry of an approximate slot's stored records. */
-function markDue(space: SlotSpace): void {
+function searchAgain(space: SlotSpace): void {
   space.dirtyExpiryMs = 0;
   if (space.approximation === undefined) space.nextExpiryMs = 0;
-}
-
-function searchAgain(space: SlotSpace): void {
-  markDue(space);
   space.expiryCursor = undefined;
 }
 

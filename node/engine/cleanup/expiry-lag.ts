@@ -8,16 +8,19 @@ import type { SlotSpace } from "../slot-space.ts";
 
 export class ExpiryLag {
   readonly #clock: Clock;
+  readonly #dueMsOf: (space: SlotSpace) => number;
   /** For each slot with due records: its time, and when that time was first seen. The time of an idle slot stands still. */
   readonly #seen = new WeakMap<SlotSpace, { readonly slotMs: number; readonly monotonicMs: number }>();
 
-  constructor(clock: Clock) {
+  /** @param dueMsOf returns the earliest expiry among the records whose lag is measured, or 0 if that is unknown. */
+  constructor(clock: Clock, dueMsOf: (space: SlotSpace) => number) {
+    this.#dueMsOf = dueMsOf;
     this.#clock = clock;
   }
 
   /** Returns the slot's lag, or 0 if nothing is known to be due. Records that expired up to `afterMs` are ignored. */
   measureMs(space: SlotSpace, afterMs = 0): number {
-    const dueMs = Math.min(space.nextExpiryMs, space.searchedExpiryMs);
+    const dueMs = this.#dueMsOf(space);
     if (dueMs === 0 || dueMs > space.nowMs) {
       this.#seen.delete(space);
       return 0;

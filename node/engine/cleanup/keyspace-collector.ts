@@ -12,6 +12,7 @@
 
 import type { Keyspace } from "../../meta/tables/databases.ts";
 import { type BackgroundDeps, BackgroundRounds, keyBehind, SlotTurns } from "../background-rounds.ts";
+import { DirtyAllowance } from "../flush/dirty-allowance.ts";
 import { type DatabaseMap, NO_DATABASE } from "../format/database-map.ts";
 import {
   bodyRange,
@@ -35,11 +36,15 @@ const TURN_RECORDS = 1024;
 const TURN_BYTES = 1024 * 1024;
 /** The most records that one transaction deletes. */
 const GROUP_RECORDS = 32;
+/** About the dirty bytes of a deletion, besides its key. */
+const DELETION_BYTES = 64;
 
 export interface KeyspaceCollectorDeps extends BackgroundDeps {
   readonly begin: (space: SlotSpace, nowMs: number, seed: number) => OverlayTransaction;
-  /** Whether writes are being delayed because there is too much dirty data. */
-  readonly isBehind: () => boolean;
+  /** See `Flusher.relief`. */
+  readonly relief: () => Promise<void> | undefined;
+  /** Whether the slot's deletions could not be flushed, and would only pile up in memory. */
+  readonly isHeldUp: (space: SlotSpace) => boolean;
 }
 
 /** One walk over the abandoned key spaces of a slot. It handles one run of consecutive key spaces at a time. */
@@ -64,10 +69,11 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
   readonly #turns: SlotTurns;
   #passes = new WeakMap<SlotSpace, Pass>();
   readonly #value = new View("header");
+  readonly #allowance = new DirtyAllowance();
 
   constructor(deps: KeyspaceCollectorDeps) {
     super(deps, "garbage", POLL_MS);
-    this.#turns = new SlotTurns(deps, (space) => this.#hasWork(space));
+    this.#turns = new SlotTurns(deps, (space) => this.#hasWork(space) && !deps.isHeldUp(space));
   }
 
   #hasWork(space: SlotSpace): boolean {
@@ -86,7 +92,8 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
   }
 
   protected async turn(): Promise<boolean> {
-    const space = this.deps.isBehind() ? undefined : this.#turns.next();
+    await this.#allowance.renew(this.deps);
+    const space = this.#turns.next();
     if (space?.databases === undefined) return false;
     this.pace.chargeTo(space.table);
     let pass = this.#passOf(space);
@@ -125,8 +132,10 @@ export class KeyspaceCollector extends BackgroundRounds<KeyspaceCollectorDeps> {
     const last = entries.at(-1);
     pass.run = last && { gte: keyBehind(last.key), lt: run.lt };
     pass.uncompacted ??= { gte: run.gte, sizeBytes: 0 };
-    for (const { key, value } of entries)
+    for (const { key, value } of entries) {
       pass.uncompacted.sizeBytes += key.length + wholeRecordBytes(value, 0, value.length);
+      this.#allowance.spend(key.length + DELETION_BYTES);
+    }
     const { gte, sizeBytes } = pass.uncompacted;
     if (pass.run !== undefined && sizeBytes < COMPACT_STEP_BYTES) return;
     pass.uncompacted = undefined;

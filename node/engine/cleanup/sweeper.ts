@@ -48,7 +48,7 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
 
   constructor(deps: SweepDeps) {
     super(deps, "expiry", POLL_MS);
-    this.lag = new ExpiryLag(deps.clock);
+    this.lag = new ExpiryLag(deps.clock, (space) => Math.min(space.nextExpiryMs, space.searchedExpiryMs));
   }
 
   override async stop(): Promise<void> {

@@ -290,6 +290,11 @@ export class Flusher {
     return this.writeDelayMs() === 0 ? undefined : this.#awaitBatches();
   }
 
+  /** Whether the dirty data is at its limit and no batch is reducing it, as on a full disk. `relief` does not wait then. */
+  get isStuck(): boolean {
+    return this.#load() >= 1 && (this.isFull || !(this.#isScheduled || this.#isRunning));
+  }
+
   /**
    * Flushes all current changes of the slot. In a consistent or synchronous table, it first waits until they are committed.
    * Rejects with StoreFull if the disk is full, or with NotCommitted if that wait times out.

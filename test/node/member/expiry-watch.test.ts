@@ -12,13 +12,14 @@ const RECORD_COUNT = 3_200_000;
 
 /** Returns a function that keeps the table's expiry lag at a given value for some seconds, and then returns the reported lag. */
 function watchTable(table: number) {
-  const shard = { recordCount: RECORD_COUNT, state: { nowMs: 1 }, data: { nextExpiryMs: 1, sizeBytes: 2 ** 28 } };
+  const shard = { recordCount: RECORD_COUNT, data: { sizeBytes: 2 ** 28 } };
   const replicas = [EXACT, APPROXIMATE].map((id) => ({ table: id, slot: 0, shard }));
   const watch = new ExpiryWatch();
   let nowMs = 0;
   return (lagSeconds: number, seconds: number): number | undefined => {
     const engine = {
       slot: (id: number) => id,
+      expirer: { lag: { measureMs: () => 0 } },
       sweeper: { lagMsOf: (id: number) => (id === table ? 1000 * lagSeconds : 0) },
     };
     const plane = { replicas: { all: () => replicas }, engine } as unknown as WatchedPlane;

@@ -5,6 +5,7 @@ import { isNoExpiry } from "../../../backup/standby/source/later-entries.ts";
 import { Argv } from "../../../node/base/argv.ts";
 import { EntryHeader, readHeader, viewOf } from "../../../node/binlog/entry.ts";
 import { lookups } from "../../../node/datatypes/record.ts";
+import { measureExpiryLagMs } from "../../../node/member/expiry-watch.ts";
 import { parseEventClasses } from "../../../node/meta/event-classes.ts";
 import type { ReplicaId } from "../../../node/meta/ids.ts";
 import type { WatchMark } from "../../../node/meta/watch-mark.ts";
@@ -42,6 +43,8 @@ async function stall(node: TestDataPlane, byMs: number): Promise<void> {
   node.clock.stall(byMs);
   await node.endTurn();
 }
+
+const lagOf = (node: TestDataPlane) => measureExpiryLagMs(node.plane.engine, node.replica(0));
 
 async function reap(node: TestDataPlane): Promise<void> {
   shardOf(node).advanceTime();
@@ -223,6 +226,37 @@ test("a FLUSHALL during the removal of expired fields resets the expirer's curso
   expect(node.plane.engine.slot(TABLE, 0)).toMatchObject({ keyCount: 0, expiryCursor: undefined });
 });
 
+describe("the expiry lag", () => {
+  test.each([false, true])("counts fields that the leader cannot remove (flushed: %s)", async (isFlushed) => {
+    const node = await leadWith(300);
+    if (isFlushed) await node.plane.save();
+    await stall(node, 3000);
+    shardOf(node).advanceTime();
+    const refuse = vi.spyOn(node.plane.room, "refuse").mockReturnValue("ERR the disk is full");
+    const lags = [lagOf(node)];
+    for (let i = 0; i < 4; i++) {
+      await node.clock.advanceAsync(400);
+      lags.push(lagOf(node));
+    }
+    expect(lags).toEqual([2000, 2400, 2800, 3200, 3600]);
+    refuse.mockRestore();
+    await node.clock.advanceAsync(700);
+    expect([node.plane.engine.expirer.expiredFieldCount, lagOf(node)]).toEqual([300, 0]);
+  });
+
+  test("lasts until the last field of a large hash is removed", async () => {
+    const node = await leadWith(COUNT);
+    await node.plane.save();
+    await stall(node, 3000);
+    shardOf(node).advanceTime();
+    const { expirer } = node.plane.engine;
+    await expirer.runRound(1);
+    expect([expirer.expiredFieldCount < COUNT, lagOf(node)]).toEqual([true, 2000]);
+    await reap(node);
+    expect([expirer.expiredFieldCount, lagOf(node)]).toEqual([COUNT, 0]);
+  });
+});
+
 describe("replicas", () => {
   test("remove expired fields only once they become the leader", async () => {
     const leader = await leadWith(300);
@@ -232,7 +266,7 @@ describe("replicas", () => {
     await follower.plane.save();
     const stored = recordOf(follower);
     await follower.clock.advanceAsync(300);
-    expect(recordOf(follower)).toBe(stored);
+    expect([recordOf(follower), lagOf(follower)]).toEqual([stored, 0]);
     await follower.replica(0).becomeLeader(follower.replica(0).term + 1);
     // The fields stay expired on the new leader, although its own clock has not reached their expiry yet.
     expect(await run(follower, "HLEN h")).toBe(":1\r\n");

@@ -14,7 +14,6 @@ import { type Parts, runWhole } from "../../../support/storage/test-run.ts";
 
 const KEYS = ["a", "b", "c"];
 const STEP_COUNT = 700;
-const RETRY_PAUSE_MS = 500;
 /** The cache is small, so that commands have cache misses. */
 const OPTIONS = { cacheBytes: 96 * 1024, segmentBytes: 1024 * 1024 };
 /** The offset (`at`) and the values of the kind byte, which follows the generation in a database key (docs/formats/keys.md). */
@@ -202,21 +201,14 @@ const ACTIONS: readonly ((world: World) => Promise<void>)[] = [
 ];
 
 /** Runs the expirer and the garbage collector until both are done. Returns the number of database entries of each kind. */
-async function collect({ node, model }: World): Promise<Record<string, number>> {
+async function collect({ node }: World): Promise<Record<string, number>> {
   const { engine } = node.plane;
   const { shard } = node.replica(0);
-  // While writes wait for a flush, the expirer skips fields and retries after a pause, so several rounds may be needed.
-  for (let mustRetry = true; mustRetry;) {
-    shard.advanceTime();
-    await node.endTurn();
-    mustRetry = shard.data.relief() !== undefined;
-    while (!(await engine.expirer.runRound()));
-    mustRetry ||= shard.data.relief() !== undefined;
-    await node.endTurn();
-    await node.plane.save();
-    node.clock.stall(RETRY_PAUSE_MS);
-    model.nowMs += RETRY_PAUSE_MS;
-  }
+  shard.advanceTime();
+  await node.endTurn();
+  while (!(await engine.expirer.runRound()));
+  await node.endTurn();
+  await node.plane.save();
   while (!(await engine.garbage.runRound()));
   const iterator = node.disk.store.iterate({ gte: Buffer.of(0, 0, 0, 0, 0, 0, 0, 1), lt: Buffer.of(1) });
   const kinds = (await iterator.next(1_000_000)).map(({ key }) => key[KIND.at]);

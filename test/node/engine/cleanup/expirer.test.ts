@@ -378,7 +378,7 @@ test("a postponed removal of expired hash fields is retried even while other key
     clock.advance(ms);
     space.advanceTime(Math.max(nowMs, space.nowMs) + ms);
   };
-  const removeSome = vi.fn().mockResolvedValueOnce(undefined).mockResolvedValue(0);
+  const removeSome = vi.fn().mockResolvedValueOnce("follows").mockResolvedValue(0);
   engine.expirer.fields = { removeSome, noteEmptied: () => {}, countStored: () => 0 };
   // Advance the time as keys are removed, so that more keys expire during each search.
   engine.expirer.listeners.push(() => pass(engine.expirer.expiredCount % 5 === 0 ? 1 : 0));

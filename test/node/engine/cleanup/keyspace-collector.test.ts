@@ -1,6 +1,7 @@
 /** Tests that the data of a database emptied by FLUSHDB is deleted in the background, and that other databases keep theirs. */
 
 import { expect, test, vi } from "vitest";
+import { OperatingError } from "../../../../node/base/errors.ts";
 import { dataCommands } from "../../../../node/commands/registry.ts";
 import { DatabaseMap } from "../../../../node/engine/format/database-map.ts";
 import { bodyRange, generationRange, keyspacesRange } from "../../../../node/engine/format/key-codec.ts";
@@ -180,4 +181,18 @@ test("key space numbers wrap around at 2^32 and skip the numbers in use", () => 
     return map.keyspaces[5];
   });
   expect(numbers).toEqual([2 ** 32 - 1, 5, 17]);
+});
+
+test("the deletions stop at the limit of dirty data while the disk is full", async () => {
+  const harness = await EngineHarness.open({ engine: { dirtyLimitBytes: 16 * 1024 } });
+  const { engine, store, space } = harness;
+  await fill(harness, 0, 1);
+  await fill(harness, 1, 3000);
+  await engine.flusher.flushAll();
+  await flush(harness, 1);
+  store.faults.beforeWrite = () => Promise.reject(new OperatingError("StoreFull", "no room"));
+  await expect(engine.flusher.flushAll()).rejects.toThrow();
+  const countBefore = space.abandonedCount;
+  await engine.keyspaces.runRound();
+  expect(countBefore - space.abandonedCount).toBe(1024);
 });
