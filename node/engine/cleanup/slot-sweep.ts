@@ -174,9 +174,9 @@ export class SlotSweep {
     const { entries, settleCount } = await this.#readNext(part);
     const due = part.hasPages ? this.#countPages(entries) : this.#inspect(entries);
     const readBytes = entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-    const isUrgent = due.length > 0 && this.#credit.pay(due, entries.length);
-    const expiredCount = await this.#remove(due, settleCount, isUrgent);
-    return { readCount: entries.length, readBytes, expiredCount, isUrgent };
+    const isPaid = due.length > 0 && this.#credit.pay(due, entries.length);
+    const expiredCount = await this.#remove(due, settleCount, isPaid);
+    return { readCount: entries.length, readBytes, expiredCount, isPaid };
   }
 
   async close(): Promise<void> {
@@ -273,10 +273,10 @@ export class SlotSweep {
   }
 
   /** Removes due records, which were read at the slot's `settleCount`. Returns their number. */
-  async #remove(found: readonly StoreEntry[], settleCount: number, isUrgent = false): Promise<number> {
+  async #remove(found: readonly StoreEntry[], settleCount: number, isPaid = false): Promise<number> {
     if (found.length === 0 || this.#isStale) return 0;
     const { space } = this;
-    if (!isUrgent) await this.#deps.relief();
+    if (!isPaid) await this.#deps.relief();
     const scanned = settleCount === space.settleCount ? { due: found, settleCount } : await this.#reread(found);
     if (this.#isStale) return 0;
     const keys = scanned.due.map(({ key, value }) => {

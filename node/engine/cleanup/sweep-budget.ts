@@ -1,9 +1,9 @@
 /**
- * Limits the disk and CPU time of a node's sweeps. Pure.
+ * Limits the disk and CPU time of a node's sweeps, except the urgent ones (sweeper.ts). Pure.
  *
  * Invariants
- * 1. Sweeps run, or wait for the disk, at most half of the time. An *urgent* sweep is exempt: writes read the disk until it ends.
- *    A single step is urgent too if new keys have paid for its removals (sweep-credit.ts).
+ * 1. Sweeps run, or wait for the disk, at most half of the time.
+ *    A step is exempt from that if new keys have paid for its removals (sweep-credit.ts).
  * 2. They read at most RECORDS_PER_MS, unless they find expired records. Otherwise garbage could arrive faster than it is found.
  */
 
@@ -28,7 +28,7 @@ export interface SweepStep {
   readonly readCount: number;
   readonly readBytes: number;
   readonly expiredCount: number;
-  readonly isUrgent?: boolean;
+  readonly isPaid?: boolean;
 }
 
 /** Returns how long the budget makes a sweep of a slot's live records take. Of a long record, a sweep reads only the head. */
@@ -56,11 +56,11 @@ export class SweepBudget {
     return nowMs >= this.#spentUntilMs;
   }
 
-  charge({ readCount, readBytes, expiredCount, isUrgent }: SweepStep, startMs: number, endMs: number): void {
+  charge({ readCount, readBytes, expiredCount, isPaid }: SweepStep, startMs: number, endMs: number): void {
     assert(this.hasRoom(startMs), "a step begins only while the budget has room");
     const wastedShare = 1 - (RECORDS_PER_EXPIRED * expiredCount) / Math.max(1, readCount);
     const records = Math.max(LEAST_RECORDS, wastedShare * Math.max(readCount, readBytes / RECORD_BYTES));
-    const costMs = Math.max(records / RECORDS_PER_MS, isUrgent ? 0 : REST_FACTOR * (endMs - startMs));
+    const costMs = Math.max(records / RECORDS_PER_MS, isPaid ? 0 : REST_FACTOR * (endMs - startMs));
     this.#spentUntilMs = Math.max(this.#spentUntilMs, startMs - this.#pollMs) + costMs;
   }
 }

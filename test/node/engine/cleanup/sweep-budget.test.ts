@@ -7,7 +7,7 @@ test.each([
   { step: "with expired records", readCount: 1024, readBytes: 100_000, expiredCount: 128, tookMs: 1, nextMs: 16 },
   { step: "that finds nothing", readCount: 0, readBytes: 0, expiredCount: 0, tookMs: 1, nextMs: 4 },
   { step: "on a remote disk", readCount: 1024, readBytes: 100_000, expiredCount: 1024, tookMs: 50, nextMs: 100 },
-  { step: "that is urgent", readCount: 1024, readBytes: 0, expiredCount: 0, isUrgent: true, tookMs: 30, nextMs: 32 },
+  { step: "that is paid", readCount: 1024, readBytes: 0, expiredCount: 0, isPaid: true, tookMs: 30, nextMs: 32 },
 ])("a step $step is followed by the next $nextMs ms after its start", ({ tookMs, nextMs, ...step }) => {
   const budget = new SweepBudget(0);
   budget.charge(step, 0, tookMs);

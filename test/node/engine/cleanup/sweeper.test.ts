@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { SLOT } from "../../../support/storage/engine-harness.ts";
 import { replace, SIZES, SweptSlot, sizeOf } from "../../../support/storage/swept-slot.ts";
 
 const LIVE_COUNT = 1000;
@@ -114,6 +115,24 @@ test.each([
   disk.resolve();
   await swept;
   expect([...early, expirer.expiredCount]).toEqual([outcome, earlyCount, 1000]);
+});
+
+test("an urgent sweep takes no pause, even while another slot's sweep has used up the budget", async () => {
+  const slot = await SweptSlot.open({ isApproximate: true });
+  await slot.fill("tree", 1, { sizeBytes: SIZES.tree });
+  await slot.fill("live", 5 * LIVE_COUNT);
+  await slot.restart();
+  const { harness, engine, space } = slot;
+  const other = engine.openSlot({ ...SLOT, slot: 1, isApproximate: true }, 2);
+  const expireAtMs = harness.nowMs + 1;
+  for (let i = 0; i < 5 * LIVE_COUNT; i++)
+    await harness.runOn(other, (tx) => replace(tx, `key${i}`, { expireAtMs: i === 0 ? expireAtMs : 0 }));
+  await engine.flusher.flushAll();
+  other.advanceTime(expireAtMs);
+  expect(space.approximation?.needsFilter).toBe(true);
+  await engine.sweeper.runRound();
+  expect(space.approximation?.needsFilter).toBe(false);
+  expect(engine.sweeper.readCount - space.keyCount, "the other slot's records").toBe(4096);
 });
 
 test("DEBUG SET-ACTIVE-EXPIRE 0 stops sweeps too", async () => {
