@@ -4,8 +4,9 @@
  * - An exact slot is swept only if its expiry is more than BEHIND_MS late, and its due records would cost more to read one by one.
  *
  * Invariants
- * 1. Each table has at most one running sweep, and the tables take turns.
+ * 1. A table starts one urgent sweep and one other sweep at a time, and the running sweeps take turns.
  * 2. The sweeper only observes the expirer's lag. It never holds the expirer back.
+ * 3. An urgent sweep neither waits for the budget nor uses it. Only its shares of the disk and of the thread limit it.
  */
 
 import { assert } from "../../base/assert.ts";
@@ -58,18 +59,19 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
 
   protected async turn(): Promise<boolean> {
     const startMs = this.deps.clock.monotonicMs();
-    if (!this.#budget.hasRoom(startMs)) return false;
     if (startMs >= this.#nextChoiceMs) this.#choose(startMs);
-    const sweep = this.#running.shift();
+    const hasRoom = this.#budget.hasRoom(startMs);
+    const position = this.#running.findIndex(({ space }) => hasRoom || isFree(space));
+    const [sweep] = position < 0 ? [] : this.#running.splice(position, 1);
     if (sweep === undefined) return false;
     const { space } = sweep;
+    const isCharged = !isFree(space);
     this.pace.chargeTo(space.table);
     this.#earnCredit();
     try {
       const step = await sweep.step();
       this.readCount += step.readCount;
-      const endMs = this.deps.clock.monotonicMs();
-      this.#budget.charge({ ...step, isUrgent: step.isUrgent || isUrgent(space) }, startMs, endMs);
+      if (isCharged) this.#budget.charge(step, startMs, this.deps.clock.monotonicMs());
     } catch (error) {
       this.#sweptOf(space).nextMs = startMs + (isStoreDamage(error) ? DAMAGE_PAUSE_MS : PAUSE_MS);
       await sweep.close();
@@ -91,17 +93,17 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
     this.#credit.earn(addedCount, this.deps.cache.dirty.limitBytes);
   }
 
-  /** Starts a sweep in each table that has none, on the slot that has waited longest. */
+  /** Starts a sweep in each lane that has none, on the slot that has waited longest. */
   #choose(nowMs: number): void {
     this.#nextChoiceMs = nowMs + CHOICE_MS;
-    const chosen = new Map<number, SlotSpace>();
+    const chosen = new Map<string, SlotSpace>();
     for (const space of this.deps.spaces()) {
       if (!this.#needsSweep(space) || this.#sweptOf(space).nextMs > nowMs) continue;
-      const other = chosen.get(space.table);
+      const other = chosen.get(laneOf(space));
       if (other === undefined || this.#sweptOf(space).nextMs < this.#sweptOf(other).nextMs)
-        chosen.set(space.table, space);
+        chosen.set(laneOf(space), space);
     }
-    for (const sweep of this.#running) chosen.delete(sweep.space.table);
+    for (const sweep of this.#running) chosen.delete(laneOf(sweep.space));
     for (const space of chosen.values()) this.#enqueue(this.#begin(space));
   }
 
@@ -121,8 +123,8 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
   }
 
   #enqueue(sweep: SlotSweep): void {
-    const isOnlySweep = this.#running.every(({ space }) => space.table !== sweep.space.table);
-    assert(isOnlySweep, "a table has at most one running sweep");
+    const isOnlySweep = this.#running.every(({ space }) => space !== sweep.space);
+    assert(isOnlySweep, "a slot has at most one running sweep");
     this.#running.push(sweep);
   }
 
@@ -149,4 +151,14 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
 /** Whether the slot's writes read their old records until it is swept. */
 function isUrgent({ approximation }: SlotSpace): boolean {
   return approximation?.needsFilter === true;
+}
+
+/** Whether the slot's next step is outside the budget. During a lasting transaction a step does nothing, and must not spin. */
+function isFree(space: SlotSpace): boolean {
+  return isUrgent(space) && space.lastingCount === 0;
+}
+
+/** The slots of a lane are swept one after the other. So no urgent slot waits for a sweep that the budget holds back. */
+function laneOf(space: SlotSpace): string {
+  return `${space.table}/${isUrgent(space)}`;
 }
