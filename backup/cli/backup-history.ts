@@ -2,12 +2,13 @@
 
 import { every } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
+import { countOf } from "../../node/base/text/count-of.ts";
 import { escapeBytes } from "../../node/base/text/escape-bytes.ts";
 import { formatTime } from "../../node/base/text/format-time.ts";
 import { andMore } from "../../node/base/text/list-some.ts";
 import { resolveTime } from "../../node/base/text/typed-time.ts";
 import type { HistoryQuery } from "../../operator/cli/backup/history-verb.ts";
-import { formatCount, type Output } from "../../operator/cli/output.ts";
+import type { Output } from "../../operator/cli/output.ts";
 import { type CatalogTable, readCatalog, unknownTable } from "../archive/catalog.ts";
 import { covers, formatSpans, type Spans } from "../archive/core/spans.ts";
 import { problemOf } from "../archive/verify-table.ts";
@@ -94,7 +95,7 @@ function printHistory(output: Output, { table, history }: FoundHistory, query: H
   }
   for (const { count, ...omitted } of omissions) {
     const remedy = "Narrow --since, --until or --match, or raise --limit.";
-    output.line(`Not shown: ${formatCount(count, "change")} from ${formatSpans([omitted])}. ${remedy}`);
+    output.line(`Not shown: ${countOf(count, "change")} from ${formatSpans([omitted])}. ${remedy}`);
   }
   for (const gap of gaps)
     output.line(`Warning: the archive has a gap from ${formatSpans([gap])}. Changes of that time may be missing.`);

@@ -1,11 +1,12 @@
 /** `pika backup verify`: reads an archive, names what is missing or damaged, and says which moments can be restored. */
 
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import { countOf } from "../../node/base/text/count-of.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import { formatTime } from "../../node/base/text/format-time.ts";
 import type { TableBackup } from "../../node/meta/api/backup-api.ts";
 import type { VerifyQuery, VerifyResult } from "../../operator/cli/backup/backup-verbs.ts";
-import { formatCount, type Output } from "../../operator/cli/output.ts";
+import type { Output } from "../../operator/cli/output.ts";
 import type { CatalogTable } from "../archive/catalog.ts";
 import { formatSpans, type Spans, subtract, unite } from "../archive/core/spans.ts";
 import { findCoveringLog } from "../archive/moments.ts";
@@ -145,8 +146,7 @@ function printTable(output: Output, verified: VerifiedTable): void {
   const layout = describeLayout(readLayout(table));
   if (layout !== undefined) output.line(`  ${layout}`);
   for (const { key, problem } of problems) output.line(`  ${key}: ${problem}`);
-  if (problemCount > problems.length)
-    output.line(`  and ${formatCount(problemCount - problems.length, "more problem")}`);
+  if (problemCount > problems.length) output.line(`  and ${countOf(problemCount - problems.length, "more problem")}`);
   output.line(`  restorable: ${formatSpans(restorable) || "no moment"}`);
   if (verified.end.kind === "former")
     output.line("  no longer archived, so the cluster cannot confirm the last moment");
@@ -186,7 +186,7 @@ export async function verifyBackups(query: VerifyQuery, deps: ArchiveVerbDeps): 
   const { output, signal, clock } = deps;
   const store = await openStore(query.location, deps);
   const read = { objectCount: 0, sizeBytes: 0 };
-  const describeRead = () => `${formatCount(read.objectCount, "object")} (${formatBytes(read.sizeBytes)})`;
+  const describeRead = () => `${countOf(read.objectCount, "object")} (${formatBytes(read.sizeBytes)})`;
   let shownMs = clock.monotonicMs();
   const onRead = (sizeBytes: number): void => {
     read.objectCount++;

@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import { messageOf } from "../../node/base/errors.ts";
+import { countOf } from "../../node/base/text/count-of.ts";
 import { andMore } from "../../node/base/text/list-some.ts";
 import { countSchema } from "../../node/meta/schemas.ts";
 import { formatKeys, quote } from "../../operator/redis/writer/progress.ts";
@@ -55,7 +56,7 @@ export function listMissing({ keyCount, libraryCount, names }: Missing): string[
 
 /** Examples: `5 keys`, `0 keys and 1 function library`. */
 export function formatContents({ keyCount, libraryCount }: Pick<Missing, "keyCount" | "libraryCount">): string {
-  const libraries = ` and ${libraryCount} function ${libraryCount === 1 ? "library" : "libraries"}`;
+  const libraries = ` and ${countOf(libraryCount, "function library")}`;
   return `${formatKeys(keyCount)}${libraryCount === 0 ? "" : libraries}`;
 }
 

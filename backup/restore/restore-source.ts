@@ -1,10 +1,10 @@
 /** Opens the archive for a restore, and finds the moment that the restore's options select. */
 
 import { OperatingError } from "../../node/base/errors.ts";
+import { countOf } from "../../node/base/text/count-of.ts";
 import { formatTime } from "../../node/base/text/format-time.ts";
 import { parseTime, resolveTime, type TypedTime } from "../../node/base/text/typed-time.ts";
 import type { RestoreChoice } from "../../operator/cli/backup/restore-verb.ts";
-import { formatCount } from "../../operator/cli/output.ts";
 import type { ImportDeps } from "../../operator/redis/patience.ts";
 import type { RoutedServer } from "../../operator/redis/routed-server.ts";
 import type { FixedMoment } from "../archive/moments.ts";
@@ -55,7 +55,7 @@ export class RestoreSource {
       .plan({ ...choice, ownClusterId, clock: this.#request.clock }, fixed)
       .finally(() => output.status(""));
     const { moment } = plan;
-    const slots = formatCount(plan.slots.length, "slot");
+    const slots = countOf(plan.slots.length, "slot");
     for (const note of moment.notes) output.line(note);
     const layout = describeLayout(readLayout(moment.table));
     const shape = layout === undefined ? slots : `${slots}, ${layout}`;

@@ -1,6 +1,7 @@
 /** How far a restore is, for the status line and for the manager. */
 
 import type { Clock } from "../../node/base/clock.ts";
+import { countOf } from "../../node/base/text/count-of.ts";
 import type { RestoreProgress } from "../../node/meta/api/backup-api.ts";
 import { formatKeys, Progress, type ProgressSample } from "../../operator/redis/writer/progress.ts";
 
@@ -38,7 +39,7 @@ export class RestoreStatus {
   #sample(): ProgressSample {
     const { doneBytes: done, totalBytes: total } = this.download ?? this;
     if (this.download !== undefined) return { phase: "reading the log", unit: "bytes", done, total };
-    const details = [`${this.doneSlots} of ${this.totalSlots} slots`, formatKeys(this.keyCount)];
+    const details = [`${this.doneSlots} of ${countOf(this.totalSlots, "slot")}`, formatKeys(this.keyCount)];
     return { phase: "restoring", unit: "bytes", done, total, details };
   }
 }

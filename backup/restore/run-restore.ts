@@ -7,12 +7,12 @@
 
 import { every } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { countOf } from "../../node/base/text/count-of.ts";
 import { formatBytes } from "../../node/base/text/format-bytes.ts";
 import { formatTime } from "../../node/base/text/format-time.ts";
 import { formatTypedTime } from "../../node/base/text/typed-time.ts";
 import { MAX_PROBLEM_LENGTH } from "../../node/meta/api/backup-api.ts";
 import type { RestoreRequest } from "../../operator/cli/backup/restore-verb.ts";
-import { formatCount } from "../../operator/cli/output.ts";
 import { awaitExactCounts, type TableCounts } from "../../operator/redis/approximate-counts.ts";
 import { interrupted } from "../../operator/redis/link.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
@@ -187,7 +187,7 @@ class Restore {
     const { plan } = source;
     const baseBytes = plan.slots.reduce((sum, { base }) => sum + base.sizeBytes, 0);
     const logBytes = plan.slots.reduce((sum, slot) => sum + slot.logBytes, 0);
-    const slots = formatCount(plan.slots.length, "slot");
+    const slots = countOf(plan.slots.length, "slot");
     const scratch = `up to ${formatBytes(estimateScratchBytes(plan.slots))} of scratch space`;
     output.line(`size: ${formatBytes(baseBytes)} of base copies, ${formatBytes(logBytes)} of log, ${scratch}`);
     output.line(describeMissingUsers(plan.moment.table));

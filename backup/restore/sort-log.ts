@@ -2,7 +2,7 @@
 
 import { nextTurn } from "../../node/base/clock.ts";
 import { OperatingError } from "../../node/base/errors.ts";
-import { formatCount } from "../../operator/cli/output.ts";
+import { countOf } from "../../node/base/text/count-of.ts";
 import type { ImportDeps } from "../../operator/redis/patience.ts";
 import { damagedObject } from "../archive/container.ts";
 import { latestEntryMs } from "../archive/core/named-place.ts";
@@ -84,7 +84,7 @@ export async function lowerCut(cut: Cut, spool: LogSpool, signal: AbortSignal): 
 async function keepTransactionsWhole(cut: Cut, spool: LogSpool, { output, signal }: ImportDeps): Promise<void> {
   await lowerCut(cut, spool, signal);
   if (cut.droppedCount > 0) {
-    const writes = formatCount(cut.droppedCount, "write");
+    const writes = countOf(cut.droppedCount, "write");
     output.line(`leaving out ${writes} from just before a failover, so that no transaction is restored in part`);
   }
   if (cut.hasPartialTransaction) output.line("a failover left part of a transaction in the table; it is restored so");

@@ -5,6 +5,7 @@
 
 import { RDB_TYPE } from "../../node/base/bytes/rdb-payload.ts";
 import { isPauseDue, type Steps } from "../../node/base/steps.ts";
+import { countOf } from "../../node/base/text/count-of.ts";
 import { NEWEST_VERSIONS } from "../../node/datatypes/dump/rdb-versions.ts";
 import { quote } from "../../operator/redis/writer/progress.ts";
 import { AOF_REMEDY } from "./append-only.ts";
@@ -291,7 +292,7 @@ export class RecordReader {
       const first = cursor.length();
       slotCount += cursor.length() - first + 1;
     });
-    const what = `the rest of ${slotCount} slots that the server was still importing when it saved the file`;
+    const what = `the rest of ${countOf(slotCount, "slot")} that the server was still importing when it saved the file`;
     return { kind: "loss", what };
   }
 

@@ -5,6 +5,7 @@
  */
 
 import { type Clock, delay } from "../base/clock.ts";
+import { countOf } from "../base/text/count-of.ts";
 import type { ReplicaId } from "../meta/ids.ts";
 import type { SlotHost } from "../shard/replica/slot-host.ts";
 import type { SlotReplica } from "../shard/replica/slot-replica.ts";
@@ -42,7 +43,7 @@ export class HeldReplicas {
     if (first === undefined) return undefined;
     const lacks = { follower: "is not in sync", leader: "is replaying its log", recovering: "has no role" }[first.role];
     const { slot, table } = first;
-    return `${recovering.length} replicas to recover: the replica of slot ${slot}, table ${table}, ${lacks}`;
+    return `${countOf(recovering.length, "replica")} to recover: the replica of slot ${slot}, table ${table}, ${lacks}`;
   }
 
   /** Waits until the peer links and replicas have recovered, for at most `limitMs`. Rejects with the signal's reason on an abort. */

@@ -1,7 +1,7 @@
 /** The health of a cluster or a table in one sentence, for `pika status` and the console. Pure. */
 
+import { countOf } from "../../node/base/text/count-of.ts";
 import type { Finding } from "../../node/meta/api/findings-api.ts";
-import { countOf } from "./wording.ts";
 
 export interface Health {
   readonly level: "ok" | "warning" | "error" | "unknown";

@@ -4,7 +4,7 @@
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
-import { formatCount } from "../cli/output.ts";
+import { countOf } from "../../node/base/text/count-of.ts";
 import type { StepDeps } from "../cli/steps/at-epoch.ts";
 import { RESTARTED_AT } from "../resources/child-names.ts";
 import type { ClusterLink } from "./cluster-link.ts";
@@ -51,9 +51,7 @@ export async function runRestart(link: ClusterLink, options: RestartOptions, dep
   await kubectl.run(["patch", "statefulsets.apps", ...names, "--field-manager=kubectl-rollout", `--patch=${patch}`]);
   const { maxUnavailable = 1 } = link.object.spec.update ?? {};
   const pace = maxUnavailable > 1 ? `up to ${maxUnavailable} nodes at a time` : "one at a time";
-  output.line(
-    `the operator restarts the ${formatCount(listPodNames(sets).length, "pod")} of ${names.join(", ")}, ${pace}`,
-  );
+  output.line(`the operator restarts the ${countOf(listPodNames(sets).length, "pod")} of ${names.join(", ")}, ${pace}`);
   if (!options.waits) return;
   const printed = new Set<string>();
   const poll = async (): Promise<string | undefined> => {

@@ -156,7 +156,9 @@ test.each([
       .poll(async () => (await table()).slots, { timeout: 60_000 })
       .toMatchObject({ withLeader: 8 - lost, lost });
     await expect.poll(async () => notesOf(await table()).join()).toContain("pika accept-loss default");
-    expect(await acceptLoss()).toContain(`${lost} of 8 slots of default were recreated empty`);
+    expect(await acceptLoss()).toContain(
+      `${lost} of 8 slots of default ${lost === 1 ? "was" : "were"} recreated empty`,
+    );
     expect(await connect(port).set("b", "again", "GET")).toBeNull();
   },
   300_000,

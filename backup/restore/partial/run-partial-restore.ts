@@ -6,10 +6,10 @@
 
 import { randomBytes } from "node:crypto";
 import { messageOf, OperatingError } from "../../../node/base/errors.ts";
+import { countOf, pluralize } from "../../../node/base/text/count-of.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { formatTime } from "../../../node/base/text/format-time.ts";
 import type { RestoreRequest } from "../../../operator/cli/backup/restore-verb.ts";
-import { formatCount } from "../../../operator/cli/output.ts";
 import { type ImportDeps, Patience } from "../../../operator/redis/patience.ts";
 import { type Lane, RoutedServer } from "../../../operator/redis/routed-server.ts";
 import { unlessRefused } from "../../../operator/redis/server.ts";
@@ -111,7 +111,7 @@ class PartialRestore {
     }
     for (const line of this.#outcomes.describe(dryRun)) output.line(line);
     if (expiredFieldCount > 0) {
-      const fields = `${formatNumber(expiredFieldCount)} hash field${expiredFieldCount === 1 ? "" : "s"}`;
+      const fields = `${formatNumber(expiredFieldCount)} ${pluralize(expiredFieldCount, "hash field")}`;
       output.line(`${fields} expired since that moment (--expiries shift or drop restores them)`);
     }
     if (dryRun) output.line("dry run: nothing was written");
@@ -142,7 +142,7 @@ class PartialRestore {
       sum(plan.slots, (slot) => slot.logBytes),
     ];
     const sizes = `up to ${formatBytes(baseBytes)} of base copies, ${formatBytes(logBytes)} of log`;
-    output.line(`reading: ${slots.size} of ${formatCount(plan.slots.length, "slot")}, ${sizes}`);
+    output.line(`reading: ${slots.size} of ${countOf(plan.slots.length, "slot")}, ${sizes}`);
     Object.assign(status, { totalSlots: slots.size, totalBytes: sum(slots.values(), sizeOf) });
     const directory = createScratchDirectory(this.#request.scratchDir, randomBytes(8).toString("hex"));
     let restorer: SlotRestorer | undefined;

@@ -2,7 +2,7 @@
 
 import type { BackupView } from "../../api/views.ts";
 import { ActionButton } from "../actions/buttons.tsx";
-import { formatBytes, formatMoment, formatSpan, formatWhole } from "../core/format.ts";
+import { countOf, formatBytes, formatMoment, formatSpan, formatWhole } from "../core/format.ts";
 import { Badge, Card, Empty, Fact, Notice, Prose } from "./elements.tsx";
 import { usePages } from "./pages.tsx";
 
@@ -47,7 +47,7 @@ export function Backup({ backup, nowMs, table }: { backup: BackupView | null; no
         <dl class="facts">
           <Fact name="Latest restorable">{ago(untilMs ?? null)}</Fact>
           <Fact name="Base copy">
-            {copy ? `${formatWhole(copy.doneSlots)} of ${formatWhole(copy.totalSlots)} slots` : ago(lastBaseCopyMs)}
+            {copy ? `${formatWhole(copy.doneSlots)} of ${countOf(copy.totalSlots, "slot")}` : ago(lastBaseCopyMs)}
           </Fact>
           {check !== null && (
             <Fact name="Last check">{check === "pending" ? "None yet" : `${check.result}, ${ago(check.timeMs)}`}</Fact>

@@ -6,7 +6,7 @@ import { Chart } from "./chart.tsx";
 
 export function Charts({ history, scope }: { history: History; scope: "cluster" | "node" | "table" }) {
   const { timesMs } = history;
-  const where = scope === "cluster" ? "on all nodes" : "";
+  const where = scope === "cluster" ? "on live nodes" : "";
   const bytes = (title: string, values: History["diskBytes"]) => (
     <Chart
       title={title}

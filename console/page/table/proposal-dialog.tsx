@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 import type { SplitProposal, SplitRequest } from "../../api/views.ts";
 import { Dialog, Field, Snippet, useAnswer } from "../actions/dialog.tsx";
-import { formatWhole } from "../core/format.ts";
+import { countOf, formatWhole } from "../core/format.ts";
 import { Notice, Prose, Segments, Share } from "../parts/elements.tsx";
 import { usePages } from "../parts/pages.tsx";
 import { Bound } from "./ranges.tsx";
@@ -58,7 +58,7 @@ function Proposal({ proposal }: { proposal: SplitProposal }) {
       {yaml !== null && (
         <>
           <p class="muted">
-            Estimated from {formatWhole(sampledKeys)} of {formatWhole(totalKeys)} keys.
+            Estimated from {formatWhole(sampledKeys)} of {countOf(totalKeys, "key")}.
           </p>
           <div>
             <table class="grid ranges">

@@ -1,7 +1,7 @@
 /** The card of a standby table: the point in time up to which it has the source's data, and its lag. */
 
 import type { StandbyView } from "../../api/views.ts";
-import { formatBytes, formatMoment, formatSpan } from "../core/format.ts";
+import { countOf, formatBytes, formatMoment, formatSpan } from "../core/format.ts";
 import { Card, Fact } from "../parts/elements.tsx";
 
 export function Standby({ standby }: { standby: StandbyView }) {
@@ -23,7 +23,7 @@ export function Standby({ standby }: { standby: StandbyView }) {
             <Fact name="Promoted">{formatMoment(promotedMs)}</Fact>
           )}
           {copy && (
-            <Fact name="Copied">{`${copy.doneSlots} of ${copy.totalSlots} slots, ${formatBytes(copy.copiedBytes)}`}</Fact>
+            <Fact name="Copied">{`${copy.doneSlots} of ${countOf(copy.totalSlots, "slot")}, ${formatBytes(copy.copiedBytes)}`}</Fact>
           )}
           {source !== null && <Fact name="Source">{source}</Fact>}
         </dl>

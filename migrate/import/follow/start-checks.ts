@@ -8,6 +8,7 @@
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
+import { pluralize } from "../../../node/base/text/count-of.ts";
 import { judgePlan, refuseMistake, type StepPlan } from "../../../node/meta/safety/step-plan.ts";
 import type { Side } from "../../../operator/redis/address.ts";
 import { unlessRefused } from "../../../operator/redis/server.ts";
@@ -126,7 +127,7 @@ async function findWritesSinceStop(
   if (!change?.writeCount) return change?.isComplete ? false : undefined;
   // The logs count writes to all databases. If the target also uses a database that is not imported, they prove nothing.
   if (!(await keyspaces.surveyTarget()).isWhole) return undefined;
-  const writes = change.writeCount === 1 ? "1 write" : `${formatNumber(change.writeCount)} writes`;
+  const writes = `${formatNumber(change.writeCount)} ${pluralize(change.writeCount, "write")}`;
   return `it has logged ${writes} since the import stopped`;
 }
 

@@ -6,6 +6,7 @@
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf } from "../../../node/base/errors.ts";
+import { pluralize } from "../../../node/base/text/count-of.ts";
 import type { Victim } from "../../../node/meta/safety/step-plan.ts";
 import { unlessRefused } from "../../../operator/redis/server.ts";
 import { findMasters, readInfo } from "../../../operator/redis/survey.ts";
@@ -114,7 +115,8 @@ class WriteWatch {
     // Prefer a message that names a key, which helps the user to find the writing client.
     const named = written ?? (isCounted ? unexplained : undefined);
     if (named !== undefined) return { writes: `${describeName(named)} has just changed` };
-    if (isCounted) return { writes: `it has just counted ${formatNumber(changeCount)} changes` };
+    if (isCounted)
+      return { writes: `it has just counted ${formatNumber(changeCount)} ${pluralize(changeCount, "change")}` };
     const addedCount = now.importedKeyCount - before.importedKeyCount;
     if (addedCount > 0 && isInexact) return { writes: "its approximate key count has just risen" };
     if (addedCount > 0) return { writes: `it has just gained ${formatKeys(addedCount)}` };

@@ -7,6 +7,7 @@
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { unlessRefused } from "../../../operator/redis/server.ts";
 import { countKeys } from "../../../operator/redis/survey.ts";
 import { quote } from "../../../operator/redis/writer/progress.ts";
@@ -129,7 +130,7 @@ export class StreamSettler {
     if (leftMs > 0) await delay(this.#clock, leftMs);
     await this.#walk(walk, (stream) => this.#verify(stream, walk));
     const unnamedCount = walk.lostIds.size - NAMED_STREAMS;
-    if (unnamedCount > 0) walk.losses.push(`the consumer groups of at least ${unnamedCount} more streams`);
+    if (unnamedCount > 0) walk.losses.push(`the consumer groups of at least ${countOf(unnamedCount, "more stream")}`);
     return findings;
   }
 

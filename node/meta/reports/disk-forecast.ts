@@ -1,6 +1,7 @@
 /** The leading manager's estimate of when a node's disk is full. Pure. */
 
 import { z } from "zod";
+import { countOf } from "../../base/text/count-of.ts";
 import { countSchema } from "../schemas.ts";
 
 export const DAY_SECONDS = 86_400;
@@ -24,7 +25,7 @@ export function formatTimeLeft(seconds: number): string {
   const [unit, unitSeconds] =
     seconds >= 2 * DAY_SECONDS ? ["day", DAY_SECONDS] : seconds >= 7200 ? ["hour", 3600] : ["minute", 60];
   const count = Math.max(1, Math.round(seconds / unitSeconds));
-  return `${count} ${unit}${count === 1 ? "" : "s"}`;
+  return countOf(count, unit);
 }
 
 /** Returns a phrase such as `full in 12 days`. Returns undefined if there is no forecast, or if the disk is already full. */

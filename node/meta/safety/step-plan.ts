@@ -5,6 +5,7 @@
  */
 
 import { OperatingError } from "../../base/errors.ts";
+import { pluralize } from "../../base/text/count-of.ts";
 
 /** The data that the step changes irreversibly. */
 export interface Victim {
@@ -114,7 +115,7 @@ export function refuseMistake(plan: StepPlan, overwritten?: string): void {
 export function describePlan({ effect, victim, source, problems = [] }: StepPlan): string[] {
   const { keyCount, countMark = "", writes } = victim;
   const size =
-    keyCount === undefined ? [] : `${countMark}${keyCount.toLocaleString("en-US")} key${keyCount === 1 ? "" : "s"}`;
+    keyCount === undefined ? [] : `${countMark}${keyCount.toLocaleString("en-US")} ${pluralize(keyCount, "key")}`;
   const use = writes === undefined ? [] : writes === false ? "no writes seen" : `takes writes (${writes})`;
   const cluster = source.clusterId === undefined ? "" : ` of cluster ${source.clusterId}`;
   return [

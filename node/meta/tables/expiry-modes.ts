@@ -3,6 +3,8 @@
  * Data that had already expired at the restored moment never come back.
  */
 
+import { pluralize } from "../../base/text/count-of.ts";
+
 /** Stored and wire formats encode a mode as its index in this list. */
 export const EXPIRY_MODES = ["keep", "shift", "drop"] as const;
 export type ExpiryMode = (typeof EXPIRY_MODES)[number];
@@ -20,6 +22,6 @@ export interface ExpiredCounts {
 /** Formats the counts, for example as "2 keys and 1 hash field". Returns undefined if both are 0. */
 export function formatExpired({ keyCount, fieldCount }: ExpiredCounts): string | undefined {
   const format = (count: number, noun: string): string[] =>
-    count === 0 ? [] : [`${count.toLocaleString("en-US")} ${noun}${count === 1 ? "" : "s"}`];
+    count === 0 ? [] : [`${count.toLocaleString("en-US")} ${pluralize(count, noun)}`];
   return [...format(keyCount, "key"), ...format(fieldCount, "hash field")].join(" and ") || undefined;
 }

@@ -5,6 +5,7 @@
  */
 
 import { delay } from "../../../node/base/clock.ts";
+import { pluralize } from "../../../node/base/text/count-of.ts";
 import { formatTime } from "../../../node/base/text/format-time.ts";
 import { comparePositions } from "../../../node/meta/api/backup-moment.ts";
 import type { LogEndsReply } from "../../../node/meta/api/insight-api.ts";
@@ -56,7 +57,7 @@ function compareEnds(ends: LogEnds, archived: ArchivedEnd | undefined): string |
     if (end.index > 0 && comparePositions(stored, end) < 0) entryCount += Math.max(1, end.index - stored.index);
   }
   if (entryCount === 0) return undefined;
-  const entries = `${entryCount.toLocaleString("en-US")} log ${entryCount === 1 ? "entry" : "entries"}`;
+  const entries = `${entryCount.toLocaleString("en-US")} log ${pluralize(entryCount, "entry")}`;
   return `${describeEnd(archived)}, and lacks ${entries}`;
 }
 

@@ -1,5 +1,6 @@
 /** The part of `pika status` about backups and restores. */
 
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { formatTime } from "../../../node/base/text/format-time.ts";
 import type {
@@ -11,7 +12,7 @@ import type {
 } from "../../../node/meta/api/backup-api.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { formatSeconds } from "../../diagnosis/wording.ts";
-import { formatCount, type Output } from "../output.ts";
+import type { Output } from "../output.ts";
 import { listCaveats } from "./backup-caveats.ts";
 
 /** Only this many of the newest backups are listed, and the rest are counted. `pika backup list` shows all. */
@@ -44,7 +45,7 @@ export function printArchive(status: BackupStatus, named: readonly NamedBackup[]
   output.line();
   output.table(["BACKUP", "STATE", "TIME", "SIZE", "HELD", "TABLES"], named.slice(-MAX_SHOWN_BACKUPS).map(namedRow));
   const hiddenCount = named.length - MAX_SHOWN_BACKUPS;
-  if (hiddenCount > 0) output.line(`and ${formatCount(hiddenCount, "older backup")}: \`pika backup list\` shows all`);
+  if (hiddenCount > 0) output.line(`and ${countOf(hiddenCount, "older backup")}: \`pika backup list\` shows all`);
 }
 
 /**
@@ -82,12 +83,12 @@ export function listProgress(
 
 export function describeRestore({ state, progress }: RestoreStatus): string {
   const moment = progress?.timeMs === undefined ? "" : ` to ${formatTime(progress.timeMs)}`;
-  const keys = progress ? `, ${formatCount(progress.keyCount, "key")}` : "";
+  const keys = progress ? `, ${countOf(progress.keyCount, "key")}` : "";
   if (state === "restored") return `restored${moment}${keys}; users made by ACL SETUSER are not restored`;
   if (progress === undefined) return "closed to clients, no progress reported yet";
   const { doneSlots, totalSlots, doneBytes, totalBytes, keyCount, bytesPerSecond, secondsLeft, problem } = progress;
   const percent = totalBytes === 0 ? 0 : Math.min(99, Math.floor((100 * doneBytes) / totalBytes));
   if (problem) return `stopped at ${percent}%: ${problem.message}`;
   const left = secondsLeft === undefined ? "" : `, ${formatSeconds(secondsLeft)} left`;
-  return `${percent}%${moment}, ${doneSlots}/${totalSlots} slots, ${formatCount(keyCount, "key")}, ${formatBytes(bytesPerSecond)}/s${left}`;
+  return `${percent}%${moment}, ${doneSlots}/${totalSlots} slots, ${countOf(keyCount, "key")}, ${formatBytes(bytesPerSecond)}/s${left}`;
 }

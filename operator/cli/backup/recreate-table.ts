@@ -7,6 +7,7 @@
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { makeDirectory } from "../../../node/base/files/directories.ts";
 import { readProxies } from "../../../node/base/network/proxy-choice.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { describePlan, refuseMistake } from "../../../node/meta/safety/step-plan.ts";
 import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
@@ -16,7 +17,6 @@ import { managerUrls } from "../local/processes.ts";
 import type { StateDirectory } from "../local/state-directory.ts";
 import { checkNewTables } from "../local/table-access.ts";
 import { specOfTable } from "../local/tables.ts";
-import { formatCount } from "../output.ts";
 import { declareLocalStandby } from "../standby/standby-declaration.ts";
 import type { StepDeps } from "../steps/at-epoch.ts";
 import type { ArchiveDeps, ArchiveLocation } from "./archive-flags.ts";
@@ -82,7 +82,7 @@ export async function deleteForRestore(recreation: Recreation, deps: RecreateDep
       if (codeOf(error) !== "NotFound") throw error;
     });
     deps.output.line(
-      `deleted table ${name} with ${countMarkOf(table)}${formatCount(table.keys, "key")}; it is created again and filled from the archive`,
+      `deleted table ${name} with ${countMarkOf(table)}${countOf(table.keys, "key")}; it is created again and filled from the archive`,
     );
   } finally {
     manager.close();

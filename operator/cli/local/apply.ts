@@ -9,11 +9,12 @@ import { type Clock, delay } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import type { OptionTable } from "../../../node/base/options.ts";
 import { isRunning } from "../../../node/base/process/process-mark.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { DRY_RUN_END } from "../../../node/meta/safety/step-plan.ts";
 import { readManifest } from "../../api/v1alpha1/manifest.ts";
 import { describeBackups } from "../backup/local-backups.ts";
 import { deleteForRestore, type RecreateDeps } from "../backup/recreate-table.ts";
-import { formatCount, type Output } from "../output.ts";
+import type { Output } from "../output.ts";
 import { longestApplyMs } from "./apply-deadlines.ts";
 import { readFiles } from "./manifest-files.ts";
 import type { LocalPlan } from "./plan.ts";
@@ -91,7 +92,7 @@ export async function runApply(
 function describeChange(plan: LocalPlan, record: ClusterRecord): string[] {
   const lines: string[] = [];
   const added = plan.nodes.length - record.nodes.length;
-  if (added > 0) lines.push(`${formatCount(added, "more node")}: ${describeGrowth(plan)}`);
+  if (added > 0) lines.push(`${countOf(added, "more node")}: ${describeGrowth(plan)}`);
   if (added < 0) {
     const names = record.nodes.slice(added).map(({ name }) => name);
     const data = plan.onScaleIn === "Delete" ? "deleted" : "kept";

@@ -11,6 +11,7 @@
 
 import type { OptionTable } from "../../../node/base/options.ts";
 import { isSameData } from "../../../node/base/plain-data.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import type { RestoreSource } from "../../../node/meta/tables/restore-source.ts";
 import type { ClientRouting } from "../../../node/meta/topology/topology.ts";
 import { failoverOf } from "../../api/v1alpha1/cluster/failover.ts";
@@ -35,7 +36,6 @@ import {
   planRestore,
   planStandby,
 } from "../backup/backup-plan.ts";
-import { formatCount } from "../output.ts";
 import { type ClientCertificateFiles, planClientCertificates } from "./client-certificates.ts";
 import { listQuotaWarnings } from "./held-quotas.ts";
 import { DEFAULT_HOST } from "./host.ts";
@@ -198,7 +198,7 @@ function assemble(
   const nodes = all.slice(0, wantedCount);
   if (nodeCount > wantedCount) {
     notices.push(
-      `spec.nodes.replicas is ${wantedCount}, and the cluster has ${formatCount(nodeCount, "node")}: the last ones leave once their replicas have moved`,
+      `spec.nodes.replicas is ${wantedCount}, and the cluster has ${countOf(nodeCount, "node")}: the last ones leave once their replicas have moved`,
     );
   }
   notices.push(...kubernetesOnly(cluster).map(describeIgnored));
@@ -326,13 +326,16 @@ function planTable(located: Located<PikaTable>, cluster: PikaCluster, manifest: 
     const origin = spec.replicas === undefined ? " by default in a consistent table" : "";
     report(
       ["replicas"],
-      `is ${replicas}${origin}; the cluster has ${formatCount(cluster.spec.nodes.replicas, "node")}, one replica each at most`,
+      `is ${replicas}${origin}; the cluster has ${countOf(cluster.spec.nodes.replicas, "node")}, one replica each at most`,
     );
   }
   const placed = tablePlacementOf(spec);
   const allowed = placed.placement && countAllowed(cluster, placed.placement);
   if (allowed !== undefined && allowed < replicas)
-    report(["placement"], `allows ${allowed} of the ${cluster.spec.nodes.replicas} nodes, and replicas is ${replicas}`);
+    report(
+      ["placement"],
+      `allows ${allowed} of the ${countOf(cluster.spec.nodes.replicas, "node")}, and replicas is ${replicas}`,
+    );
   const { minInSyncReplicas = 0 } = spec;
   if (minInSyncReplicas >= replicas) {
     report(

@@ -7,6 +7,7 @@ import { once } from "node:events";
 import { type Clock, delay } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { runLimited } from "../../../node/base/run-limited.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { resolveTime, type TypedTime } from "../../../node/base/text/typed-time.ts";
 import type { FoundCluster, Stdio } from "../cluster-finder.ts";
 import { formatLogJson, formatLogLine, type LogLine, parseLogLine } from "./log-line.ts";
@@ -117,7 +118,10 @@ class LogPrinter {
         this.warn(source.name, messageOf(error));
       }
       if (count > share)
-        this.warn(source.name, `${count - share} older lines are left out; narrow with --level or by name`);
+        this.warn(
+          source.name,
+          `${countOf(count - share, "older line is", "older lines are")} left out; narrow with --level or by name`,
+        );
       this.#batch = this.#batch.concat(lines.slice(-share));
     });
     await this.#flush();

@@ -2,11 +2,13 @@
 
 import { delay } from "../../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { escapeBytes } from "../../../node/base/text/escape-bytes.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { ProposalQuery, ProposalReply, ShownRange } from "../../../node/meta/api/ranges-api.ts";
+import { countMarkOf } from "../../../node/meta/tables/key-count.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
-import { formatCount, type Output } from "../output.ts";
+import type { Output } from "../output.ts";
 import { describeMissing, quoteKey } from "../status/insight-text.ts";
 import type { StepDeps } from "../steps/at-epoch.ts";
 import { formatSplitKeys, formatVisibleJson } from "./split-keys-text.ts";
@@ -52,8 +54,9 @@ export async function runRanges(source: RangesSource, options: RangesOptions, de
   const distribution = ranges.length > 0 ? "Range" : "Hash";
   if (options.format === "json")
     return output.line(formatVisibleJson({ table: name, distribution, ranges, unevenRanges, proposal, missing }));
-  const layout = ranges.length > 0 ? formatCount(ranges.length, "range") : "hash distribution, so no ranges";
-  output.line(`table ${name}: ${layout}, ${formatCount(keys, "key")}, ${formatBytes(bytes)}`);
+  const layout = ranges.length > 0 ? countOf(ranges.length, "range") : "hash distribution, so no ranges";
+  const mark = countMarkOf(table);
+  output.line(`table ${name}: ${layout}, ${mark}${countOf(keys, "key")}, ${mark}${formatBytes(bytes)}`);
   printRanges(ranges, output);
   const findings = [...unevenRanges.map(({ message }) => `warning: ${message}`), ...notes];
   if (proposal) printProposal(proposal, output);
@@ -95,8 +98,11 @@ function printProposal({ splitKeys, shares, by, sampledKeys, totalKeys }: Propos
     output.line("proposal: none");
     return;
   }
-  const basis = sampledKeys < totalKeys ? `a sample of ${sampledKeys} of ${totalKeys} keys` : `all ${totalKeys} keys`;
-  output.line(`proposal: ${shares.length} ranges with even ${by}, from ${basis}`);
+  const basis =
+    sampledKeys < totalKeys
+      ? `a sample of ${sampledKeys} of ${countOf(totalKeys, "key")}`
+      : `all ${countOf(totalKeys, "key")}`;
+  output.line(`proposal: ${countOf(shares.length, "range")} with even ${by}, from ${basis}`);
   const bounds = ["", ...splitKeys.map((key) => escapeBytes(Buffer.from(key)))];
   const percent = (share: number): string => `${(100 * share).toFixed(shares.length > 100 ? 2 : 1)}%`;
   output.table(

@@ -1,5 +1,6 @@
 /** Turns one process's log into a file of `pika report`. */
 
+import { countOf } from "../../../node/base/text/count-of.ts";
 import type { RawLine } from "../logs/log-source.ts";
 import { redactLogLine } from "./redaction.ts";
 import type { ReportPart } from "./report-part.ts";
@@ -22,7 +23,10 @@ export function logPart(name: string, read: (signal: AbortSignal) => AsyncIterab
         if (2 * first > lines.length) [lines, first] = [lines.slice(first), 0];
       }
       const kept = lines.slice(first).map((line) => `${redactLogLine(line)}\n`);
-      return (droppedCount > 0 ? `(${droppedCount} older lines are left out)\n` : "") + kept.join("");
+      return (
+        (droppedCount > 0 ? `(${countOf(droppedCount, "older line is", "older lines are")} left out)\n` : "") +
+        kept.join("")
+      );
     },
   };
 }

@@ -12,11 +12,12 @@ import { pack } from "tar-stream";
 import { aborted, type Clock } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import { runLimited } from "../../../node/base/run-limited.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { listSome } from "../../../node/base/text/list-some.ts";
 import { resolveTime, type TypedTime } from "../../../node/base/text/typed-time.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import type { FoundCluster } from "../cluster-finder.ts";
-import { formatCount, Output } from "../output.ts";
+import { Output } from "../output.ts";
 import { runStatus } from "../status/status.ts";
 import type { StepDeps } from "../steps/at-epoch.ts";
 import { logPart } from "./log-part.ts";
@@ -85,7 +86,7 @@ export async function runReport(cluster: FoundCluster, options: ReportOptions, d
     output.line(`not read: ${listSome(names, { max: 1 })}: ${why}`);
   }
   if (faults.size > MAX_SHOWN_FAULTS) output.line("more parts were not read: README.txt in the archive lists them");
-  output.line(`wrote ${path} with ${formatCount(fileCount + 1, "file")}; look through it before you share it`);
+  output.line(`wrote ${path} with ${countOf(fileCount + 1, "file")}; look through it before you share it`);
 }
 
 function listManagerParts(cluster: FoundCluster, managers: Promise<ManagerClient>): ReportPart[] {

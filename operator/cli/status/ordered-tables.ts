@@ -1,9 +1,10 @@
 /** Prints the section of `pika status` about tables with ordered keys. It is omitted if there are none. */
 
+import { countOf } from "../../../node/base/text/count-of.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { describeIndexWait } from "../../../node/meta/reports/ordered-keys-report.ts";
 import { distributionOf } from "../../api/v1alpha1/table/distribution.ts";
-import { formatCount, type Output } from "../output.ts";
+import type { Output } from "../output.ts";
 
 export function printOrderedTables(tables: readonly TableReply[], output: Output): void {
   const rows = tables
@@ -17,7 +18,7 @@ export function printOrderedTables(tables: readonly TableReply[], output: Output
 /** The line about ordered keys in the header of `pika status --table`. Undefined for a table without ordered keys. */
 export function describeOrderedKeys(table: TableReply): string | undefined {
   if (table.orderedKeys === undefined) return undefined;
-  const distribution = table.spec.splitKeys ? formatCount(table.slots.total, "range") : "hash distribution";
+  const distribution = table.spec.splitKeys ? countOf(table.slots.total, "range") : "hash distribution";
   return `${distribution}, index ${describeIndex(table)}`;
 }
 
@@ -27,5 +28,5 @@ function describeIndex({ orderedKeys, isSettling }: TableReply): string {
   if (isReady) return "ready";
   const silence = silentNodes ? `, no report from ${silentNodes.join(", ")}` : "";
   const wait = describeIndexWait(orderedKeys);
-  return `building: ${percent}%, ${readyReplicas} of ${formatCount(replicas, "replica")} complete${silence}${wait ? `; ${wait}` : ""}`;
+  return `building: ${percent}%, ${readyReplicas} of ${countOf(replicas, "replica")} complete${silence}${wait ? `; ${wait}` : ""}`;
 }

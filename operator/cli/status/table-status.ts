@@ -21,7 +21,7 @@ import { presentModeOf } from "../../api/v1alpha1/table/consistency.ts";
 import { nodeStateOf } from "../../diagnosis/node-state.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import { listProgress, printArchive } from "../backup/backup-status.ts";
-import { formatCount, type Output } from "../output.ts";
+import type { Output } from "../output.ts";
 import { CHECK_CODES, type CheckCode, checkSlots } from "./check.ts";
 import { printProblems, printRemarks } from "./findings-text.ts";
 import { describeMissing, describeSlots, quoteKey } from "./insight-text.ts";
@@ -112,12 +112,12 @@ function printHead(
     ? "not known yet"
     : (findUnfilledState(table) ?? (table.isReady ? "ready" : "not ready"));
   const mode = presentModeOf(table).toLowerCase();
-  output.line(`table     ${table.name}   ${readiness}   ${mode}, ${formatCount(table.replicas, "replica")}`);
+  output.line(`table     ${table.name}   ${readiness}   ${mode}, ${countOf(table.replicas, "replica")}`);
   const mark = countMarkOf(table);
   const caveat =
     (table.spec.keyCount === "Approximate" ? " (keyCount Approximate: both can be too high)" : "") +
     (table.isCountPartial ? ` (${PARTIAL_COUNT_NOTE})` : "");
-  output.line(`data      ${mark}${formatCount(table.keys, "key")}, ${mark}${formatBytes(table.bytes)}${caveat}`);
+  output.line(`data      ${mark}${countOf(table.keys, "key")}, ${mark}${formatBytes(table.bytes)}${caveat}`);
   output.line(`slots     ${describeSlots(table)}`);
   if (table.spec.passwordHashes.length === 0) output.line("password  NONE: clients need no password for this table");
   if (table.readOnly) output.line(`writes    ${describeWrites(table.readOnly)}`);
@@ -137,12 +137,12 @@ function describeLag({ lagEntries }: SlotsReply): string {
   if (most === 0) return "none";
   const count = lagEntries.filter((lag) => lag > 0).length;
   const entries = countOf(most, "entry");
-  return `followers are behind in ${formatCount(count, "slot")}, most in slot ${lagEntries.indexOf(most)} by ${entries}`;
+  return `followers are behind in ${countOf(count, "slot")}, most in slot ${lagEntries.indexOf(most)} by ${entries}`;
 }
 
 function describeTraffic({ commandsPerSecond, errorsPerSecond, clients, latencyMs }: Traffic): string {
   const latency = latencyMs ? `, p50 ${latencyMs.p50} ms, p99 ${latencyMs.p99} ms` : "";
-  return `${commandsPerSecond} commands/s, ${errorsPerSecond} errors/s, ${formatCount(clients, "client")}${latency}`;
+  return `${commandsPerSecond} commands/s, ${errorsPerSecond} errors/s, ${countOf(clients, "client")}${latency}`;
 }
 
 function printSlots(

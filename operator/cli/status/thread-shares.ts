@@ -1,9 +1,10 @@
 /** The sections of `pika status` that show how much of a node's command thread each table uses. */
 
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { formatFineShare } from "../../../node/base/text/format-share.ts";
 import type { NodeReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import { findThreadPercent } from "../../../node/meta/reports/thread-report.ts";
-import { formatCount, type Output } from "../output.ts";
+import type { Output } from "../output.ts";
 
 /** The number of tables shown. `pika status -o json` has all tables. */
 const MAX_ROWS = 10;
@@ -22,7 +23,7 @@ export function printThreadShares(tables: readonly TableReply[], output: Output)
       .slice(0, MAX_ROWS)
       .map(({ name, thread, spec }) => [name, formatPercent(thread?.percent), thread?.node ?? "-", priorityOf(spec)]),
   );
-  if (sorted.length > MAX_ROWS) output.line(`and ${formatCount(sorted.length - MAX_ROWS, "more table")}`);
+  if (sorted.length > MAX_ROWS) output.line(`and ${countOf(sorted.length - MAX_ROWS, "more table")}`);
   if (tables.some(({ thread }) => thread?.isPartial)) output.line(`(${PARTIAL})`);
 }
 

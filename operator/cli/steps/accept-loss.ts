@@ -4,6 +4,7 @@
  * - A slot of a consistent table that has lost most of its voters gets a new majority. Acknowledged writes may be lost.
  */
 
+import { countOf, pluralize } from "../../../node/base/text/count-of.ts";
 import type { StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { AcceptLossRequest } from "../../../node/meta/api/node-steps-api.ts";
 import type { Output } from "../output.ts";
@@ -39,13 +40,22 @@ export async function runAcceptLoss(source: LossSource, table: string, output: O
   // Count the slots that got a new majority from their surviving replicas. Start from all slots that had no majority.
   // Subtract those that still have none (`stuck`), and those that had lost every replica and are now empty (`recreated`).
   const replaced = Math.max(0, withoutMajority - stuck - recreated);
-  if (recreated > 0) output.line(`${recreated} of ${total} slots of ${table} were recreated empty`);
+  if (recreated > 0)
+    output.line(
+      `${recreated} of ${countOf(total, "slot")} of ${table} ${pluralize(recreated, "was", "were")} recreated empty`,
+    );
   if (replaced > 0)
     output.line(
-      `the lost majority of ${replaced} of ${total} slots of ${table} was replaced: acknowledged writes may be lost`,
+      `the lost majority of ${replaced} of ${countOf(total, "slot")} of ${table} was replaced: acknowledged writes may be lost`,
     );
   if (recreated + replaced === 0) output.line(`no slot of ${table} is known to be lost: nothing was changed`);
-  if (stuck > 0) output.line(`${stuck} slots still have no majority: \`pika status\` names their nodes and the remedy`);
+  if (stuck > 0)
+    output.line(
+      `${countOf(stuck, "slot still has", "slots still have")} no majority: \`pika status\` names the nodes and the remedy`,
+    );
   const waiting = total - withLeader - recreated - replaced - stuck;
-  if (waiting > 0) output.line(`${waiting} slots without a leader are unchanged: a node may still have their data`);
+  if (waiting > 0)
+    output.line(
+      `${countOf(waiting, "slot without a leader is", "slots without a leader are")} unchanged: a node may still have the data`,
+    );
 }

@@ -7,11 +7,11 @@
 
 import { delay } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import type { HandOverReply } from "../../../node/meta/api/leadership-api.ts";
 import { WARMING_LIMIT_MS, type WarmingProgress } from "../../../node/meta/api/warming-api.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import { describeWarming, sampleWarming } from "../../manager/restarts/core/warming-text.ts";
-import { formatCount } from "../output.ts";
 import { POLL_MS, STEP_TIMEOUT_MS, type StepDeps, untilAnswered } from "./at-epoch.ts";
 
 export type LeaderStepSource = Pick<ManagerClient, "status" | "node" | "failOver" | "handOver">;
@@ -35,7 +35,7 @@ export async function runFailover(source: LeaderStepSource, options: FailoverOpt
     return await source.failOver(target, { expectedEpoch: epoch, to, acceptsDataLoss });
   });
   const what = (count: number) =>
-    "node" in target ? `${formatCount(count, "slot")} of ${target.node}` : `slot ${target.table}/${target.slot}`;
+    "node" in target ? `${countOf(count, "slot")} of ${target.node}` : `slot ${target.table}/${target.slot}`;
   const replaced = majorities?.replaced ?? 0;
   if (replaced > 0)
     deps.output.line(`the lost majority of ${what(replaced)} was replaced: acknowledged writes may be lost`);
@@ -74,7 +74,7 @@ export async function runHandOver(
   ];
   const { isAlive } = await source.node(node);
   const why = isAlive ? reasons.join("; ") : `it is unreachable, so use \`pika failover ${node}\``;
-  throw new OperatingError("SlotsLeft", `${node} still leads ${formatCount(pending + kept, "slot")}: ${why}`);
+  throw new OperatingError("SlotsLeft", `${node} still leads ${countOf(pending + kept, "slot")}: ${why}`);
 }
 
 /** Polls until no slot is pending, or until STEP_TIMEOUT_MS has passed without progress. A warming counts as progress. */

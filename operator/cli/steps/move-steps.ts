@@ -4,11 +4,12 @@
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { andMore } from "../../../node/base/text/list-some.ts";
 import type { MoveSummary, MovesReply } from "../../../node/meta/api/moves-api.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
-import { formatCount, type Output } from "../output.ts";
+import type { Output } from "../output.ts";
 import { type StepDeps, untilAnswered } from "./at-epoch.ts";
 import { awaitMoves, isAtRest } from "./move-wait.ts";
 
@@ -43,7 +44,7 @@ export async function runRebalance(
 }
 
 function printPlan({ count, bytes, moves, nodes }: MovesReply, output: Output): void {
-  output.line(`${formatCount(count, "move")}, ${formatBytes(bytes)}`);
+  output.line(`${countOf(count, "move")}, ${formatBytes(bytes)}`);
   output.line();
   const shown = moves.slice(0, SHOWN_MOVES);
   output.table(
@@ -65,7 +66,7 @@ function printPlan({ count, bytes, moves, nodes }: MovesReply, output: Output): 
 export async function runCancel(source: MoveStepSource, deps: StepDeps): Promise<void> {
   const { cancelled, finishing } = await untilAnswered(deps, () => source.cancelMoves());
   const rest = finishing > 0 ? `; ${finishing} past the hand-over will finish` : "";
-  deps.output.line(`${formatCount(cancelled, "move")} cancelled${rest}`);
+  deps.output.line(`${countOf(cancelled, "move")} cancelled${rest}`);
   deps.output.line("no move starts until `pika rebalance`, a drain, or a change of the placement in a spec");
 }
 

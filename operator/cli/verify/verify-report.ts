@@ -1,7 +1,8 @@
 /** Prints the result of `pika verify`: the slots that failed or could not be checked, a summary, and remedies. */
 
+import { countOf, pluralize } from "../../../node/base/text/count-of.ts";
 import { listSome } from "../../../node/base/text/list-some.ts";
-import { formatCount, type Output } from "../output.ts";
+import type { Output } from "../output.ts";
 import { isSound, type ReplicaResult, type SlotVerdict } from "./slot-verdict.ts";
 
 const SHOWN_HASH_DIGITS = 16;
@@ -44,7 +45,7 @@ export function printReport({ table, keyCount, counts, slots }: VerifyReport, ou
     const count = counts[result as SlotVerdict["result"]];
     return count > 0 ? [`${count} ${label}`] : [];
   });
-  output.line(`${table}: ${formatCount(slots.length, "slot")}, ${formatCount(keyCount, "key")}: ${parts.join(", ")}`);
+  output.line(`${table}: ${countOf(slots.length, "slot")}, ${countOf(keyCount, "key")}: ${parts.join(", ")}`);
   if (counts.read > 0) output.line("the table has one replica, so there is nothing to compare");
   if (counts.notCompared > 0) output.line("verify again when the causes above are gone; see `pika status`");
   if (faulty.length > 0) printRemedy(faulty, output);
@@ -74,13 +75,11 @@ function printNotCompared(slots: readonly SlotVerdict[], output: Output): void {
     .filter(({ result }) => result === "notCompared")
     .flatMap(({ slot, replicas, missingCount }) => [
       ...replicas.flatMap((one) => (one.result === "hashed" ? [] : [{ slot, text: `${one.node}: ${one.reason}` }])),
-      ...(missingCount > 0 ? [{ slot, text: `no node for ${formatCount(missingCount, "replica")}` }] : []),
+      ...(missingCount > 0 ? [{ slot, text: `no node for ${countOf(missingCount, "replica")}` }] : []),
     ]);
   for (const [text, same] of Map.groupBy(reasons, (reason) => reason.text)) {
     const slots = same.map(({ slot }) => slot);
-    output.line(
-      `not compared: ${text} (${same.length === 1 ? "slot" : "slots"} ${listSome(slots, { max: SHOWN_SLOTS })})`,
-    );
+    output.line(`not compared: ${text} (${pluralize(same.length, "slot")} ${listSome(slots, { max: SHOWN_SLOTS })})`);
   }
 }
 

@@ -3,6 +3,7 @@
  * To avoid duplicate events, a newly started operator reports only recent pauses.
  */
 
+import { countOf } from "../../../node/base/text/count-of.ts";
 import type { NodeReply } from "../../../node/meta/api/manager-api.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import type { EventRecorder } from "../../kube/event-recorder.ts";
@@ -39,7 +40,7 @@ export class PauseReporter {
       now.set(id, endedMs);
       const isNew = seen === undefined ? nowMs - endedMs < RECENT_MS : seen.get(id) !== endedMs;
       if (!isNew) continue;
-      const message = `${name} is back; the ${slots} slots that it led paused ${(durationMs / 1000).toFixed(1)} s`;
+      const message = `${name} is back; the ${countOf(slots, "slot")} that it led paused ${(durationMs / 1000).toFixed(1)} s`;
       const event = { type: "Normal", reason: "NodeBack", action: "Update", message } as const;
       this.#events.record({ resource: PIKA_CLUSTERS, object: cluster, ...event });
     }

@@ -3,6 +3,7 @@
  * because a leader's clock once ran ahead. Pure.
  */
 
+import { pluralize } from "../../../node/base/text/count-of.ts";
 import { listSome } from "../../../node/base/text/list-some.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { isOutvoted, MAX_CLOCK_OFFSET_MS } from "../../../node/meta/reports/clock-report.ts";
@@ -38,7 +39,7 @@ export function findSlotsAhead(input: RuleInput): Finding[] {
   );
   const count = reports.reduce((sum, one) => sum + one.count, 0);
   const text =
-    `the time of ${count === 1 ? "slot" : "slots"} ${listSome(slots, { count })} is ahead of the clock, because a leader's clock was ahead: ` +
+    `the time of ${pluralize(count, "slot")} ${listSome(slots, { count })} is ahead of the clock, because a leader's clock was ahead: ` +
     "until the clock has caught up, absolute expiries come early and relative ones take twice as long";
   const figures = byTable.map(([table, its]) => {
     const aheadMs = Math.max(...its.map((one) => one.aheadMs));

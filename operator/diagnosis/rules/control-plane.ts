@@ -1,10 +1,11 @@
 /** Faults that keep the desired state from taking effect: a failing metadata store, missing nodes and lagging nodes. Pure. */
 
+import { countOf, pluralize } from "../../../node/base/text/count-of.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { SUPPORTED_NODES } from "../../../node/meta/schemas.ts";
 import type { RuleInput, TableFacts } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
-import { countOf, joinNames } from "../wording.ts";
+import { joinNames } from "../wording.ts";
 
 export function describeSettling(text: string): Finding {
   return makeFinding("ManagerSettling", { title: "The manager is waiting to hear from the nodes", text });
@@ -18,13 +19,16 @@ export function findStoreFault({ status: { storeFault } }: RuleInput): Finding[]
 export function findMemberCount({ status }: RuleInput): Finding[] {
   const { desired, registered } = status.nodes;
   if (registered > desired) {
-    const text = `${registered} nodes are members, but the desired number is ${desired}`;
+    const text = `${countOf(registered, "node is a member", "nodes are members")}, but the desired number is ${desired}`;
     return [makeFinding("NodesSurplus", { title: "The cluster has more nodes than desired", text })];
   }
   if (registered === desired) return [];
   const title = `${countOf(desired - registered, "node")} ${desired - registered === 1 ? "is" : "are"} missing`;
   return [
-    makeFinding("NodesMissing", { title, text: `${desired - registered} of ${desired} nodes have not registered` }),
+    makeFinding("NodesMissing", {
+      title,
+      text: `${desired - registered} of ${countOf(desired, "node")} ${pluralize(desired - registered, "has", "have")} not registered`,
+    }),
   ];
 }
 
@@ -34,7 +38,7 @@ export function findUnsupportedSize({ status }: RuleInput): Finding[] {
   return [
     makeFinding("TooManyNodes", {
       title: "The cluster is larger than the supported size",
-      text: `${count} nodes are more than the ${SUPPORTED_NODES} that are tested and supported`,
+      text: `${countOf(count, "node is", "nodes are")} more than the ${SUPPORTED_NODES} that are tested and supported`,
       remedy: "use fewer and larger nodes, or divide the tables among several clusters",
     }),
   ];

@@ -3,10 +3,11 @@
  * A failing copy to a new replica is reported as a blocked move instead. Pure.
  */
 
+import { countOf } from "../../../node/base/text/count-of.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { listRunning, namesOf, type RuleInput } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
-import { countOf, nameTables } from "../wording.ts";
+import { nameTables } from "../wording.ts";
 
 /**
  * Returns a finding for each node and cause of failing copies.

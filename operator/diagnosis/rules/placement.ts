@@ -1,11 +1,11 @@
 /** Reports blocked moves, and placements in which a single failure can take down several replicas or nodes. Pure. */
 
+import { countOf } from "../../../node/base/text/count-of.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { listMajorities } from "../../../node/meta/api/machines-api.ts";
 import type { RuleInput } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import { isReason } from "../reasons.ts";
-import { countOf } from "../wording.ts";
 
 export const CAPACITY_BLOCKERS: ReadonlySet<string> = new Set(["TooFewNodes", "TooFewZones", "NoRoom"]);
 const RESUMED_BY_REBALANCE: ReadonlySet<string> = new Set(["Cancelled", "MoveFailed", "Restored"]);

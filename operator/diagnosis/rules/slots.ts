@@ -1,18 +1,19 @@
 /** Reports slots that are not served, refuse writes or lack a replica. Tables with the same fault share a finding. Pure. */
 
+import { countOf, pluralize } from "../../../node/base/text/count-of.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { SlotCounts } from "../../../node/meta/api/manager-api.ts";
 import { namesOf, type RuleInput, type TableFacts } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import type { Reason } from "../reasons.ts";
-import { countOf, joinNames, nameTables } from "../wording.ts";
+import { joinNames, nameTables } from "../wording.ts";
 
 interface SlotFault {
   readonly reason: Reason;
   readonly count: (slots: SlotCounts) => number;
   readonly verb: readonly [singular: string, plural: string];
   /** The finding's text after its subject. The subject is a count such as `3 of 64 slots`. */
-  readonly text: string;
+  readonly text: readonly [singular: string, plural: string];
   /** Builds the remedy text. `comeBack` is the advice to bring back the nodes that are down, or "" if no node is down. */
   readonly remedy: (comeBack: string, tables: readonly string[]) => string;
 }
@@ -23,7 +24,10 @@ const FAULTS: readonly SlotFault[] = [
     reason: "SlotsLost",
     count: ({ lost }) => lost,
     verb: ["has lost its data", "have lost their data"],
-    text: "have no replica left that has their data: it was on a node whose disk is lost",
+    text: [
+      "has no replica left that has its data: it was on a node whose disk is lost",
+      "have no replica left that has their data: it was on a node whose disk is lost",
+    ],
     remedy: (_, tables) =>
       `\`pika accept-loss ${tables.length === 1 ? tables[0] : "TABLE"}\` lets them start again empty`,
   },
@@ -31,7 +35,10 @@ const FAULTS: readonly SlotFault[] = [
     reason: "MajorityLost",
     count: ({ withoutMajority = 0 }) => withoutMajority,
     verb: ["has no majority", "have no majority"],
-    text: "have lost the majority of their replicas and are not served",
+    text: [
+      "has lost the majority of its replicas and is not served",
+      "have lost the majority of their replicas and are not served",
+    ],
     remedy: () =>
       "bring the missing nodes back. If their data is gone for good, `pika failover --accept-data-loss` continues with the surviving replicas",
   },
@@ -39,21 +46,24 @@ const FAULTS: readonly SlotFault[] = [
     reason: "SlotsWithoutLeader",
     count: ({ total, withLeader }) => total - withLeader,
     verb: ["has no leader", "have no leader"],
-    text: "have no leader",
+    text: ["has no leader", "have no leader"],
     remedy: (comeBack) => comeBack,
   },
   {
     reason: "TooFewInSync",
     count: ({ refusingWrites = 0 }) => refusingWrites,
     verb: ["refuses writes", "refuse writes"],
-    text: "refuse writes, because fewer followers are in sync than minInSyncReplicas",
+    text: [
+      "refuses writes, because fewer followers are in sync than minInSyncReplicas",
+      "refuse writes, because fewer followers are in sync than minInSyncReplicas",
+    ],
     remedy: (comeBack) => comeBack,
   },
   {
     reason: "ReplicasBehind",
     count: ({ underReplicated }) => underReplicated,
     verb: ["is under-replicated", "are under-replicated"],
-    text: "have a replica that is not in sync",
+    text: ["has a replica that is not in sync", "have a replica that is not in sync"],
     remedy: (comeBack) => comeBack,
   },
 ];
@@ -63,7 +73,7 @@ const ON_ONE_COPY: SlotFault = {
   reason: "SlotsOnOneCopy",
   count: ({ onOneCopy = 0 }) => onOneCopy,
   verb: ["runs on one copy", "run on one copy"],
-  text: "run on one copy, and cannot fail over",
+  text: ["runs on one copy, and cannot fail over", "run on one copy, and cannot fail over"],
   remedy: (comeBack) => comeBack,
 };
 
@@ -91,8 +101,8 @@ function describe(fault: SlotFault, tables: readonly TableFacts[], { nodes, hold
     nodes.filter(({ name, word }) => word === "down" && tables.some((one) => holdersOf(one).has(name))),
   );
   return makeFinding(fault.reason, {
-    title: `${countOf(slots, "slot")} of ${nameTables(names)} ${fault.verb[slots === 1 ? 0 : 1]}`,
-    text: `${slots} of ${total} slots ${fault.text}`,
+    title: `${countOf(slots, "slot")} of ${nameTables(names)} ${pluralize(slots, ...fault.verb)}`,
+    text: `${slots} of ${countOf(total, "slot")} ${pluralize(slots, ...fault.text)}`,
     remedy: fault.remedy(down.length > 0 ? `bring ${joinNames(down)} back` : "", names),
     nodes: down,
     tables: names,

@@ -1,11 +1,11 @@
 /** Reports nodes whose disk is slow or has stalled. Pure. */
 
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { DiskSpeed } from "../../../node/meta/reports/disk-speed.ts";
 import type { Member, RuleInput } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
-import { countOf } from "../wording.ts";
 
 export function findSlowDisks({ nodes, previous }: RuleInput): Finding[] {
   const saturated = previous.filter(({ reason }) => reason === "DiskSaturated").flatMap(({ nodes = [] }) => nodes);

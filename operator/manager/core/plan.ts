@@ -5,6 +5,7 @@
  */
 
 import { present } from "../../../node/base/assert.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { REPLICA_COPYING, REPLICA_IN_SYNC, type TableMode } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
 import { MAX_REPLICAS } from "../../../node/meta/topology/assignment-codec.ts";
@@ -121,14 +122,14 @@ export function placementBlocker(state: ClusterState, record: TableRecord, nowMs
   const others = draining > 0 ? `; ${draining} are draining and get no replicas` : "";
   if (count === 0) return `waits for nodes: none of ${expected} has registered${others}`;
   if (!state.nodes.values().some(({ node }) => isAllowed(record, node))) {
-    return `waits for nodes: its placement allows none of the ${count} nodes; add their zones or names to it`;
+    return `waits for nodes: its placement allows none of the ${countOf(count, "node")}; add their zones or names to it`;
   }
   const allowedCount = state.nodes
     .values()
     .filter(({ node }) => isAllowed(record, node))
     .toArray().length;
   if (record.table.consistency === "Consistent" && allowedCount < record.table.replicas) {
-    return `waits for nodes: a consistent table needs one for each of its ${record.table.replicas} replicas, and may use ${allowedCount}${others}`;
+    return `waits for nodes: a consistent table needs one for each of its ${countOf(record.table.replicas, "replica")}, and may use ${allowedCount}${others}`;
   }
   if (count >= expected || nowMs - record.createdMs >= PLACEMENT_WAIT_MS) return undefined;
   return `waits for nodes: ${count} of ${expected} have registered${others}`;

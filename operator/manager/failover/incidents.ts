@@ -8,9 +8,9 @@
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
+import { countOf, pluralize } from "../../../node/base/text/count-of.ts";
 import type { HeartbeatRequest, Incident } from "../../../node/meta/api/manager-api.ts";
 import { nodeNameSchema } from "../../../node/meta/schemas.ts";
-import { countOf } from "../../diagnosis/wording.ts";
 import type { EventStep, Tally } from "../insight/core/event-log.ts";
 import type { Failover } from "./leadership.ts";
 
@@ -60,7 +60,7 @@ export class Incidents {
 
   /** Records an election that is not known to be caused by a failure. */
   noteElection(table: string, slots: number): void {
-    this.#addNow(ELECTION, `${slots} slots of table ${table} held an election`);
+    this.#addNow(ELECTION, `${countOf(slots, "slot")} of table ${table} held an election`);
     this.#onStep({ kind: ELECTION, ...burstOf(table, slots), text: (tally) => `${slotsOf(tally)} held an election` });
   }
 
@@ -75,19 +75,23 @@ export class Incidents {
   }): void {
     this.#addNow(
       "Failover",
-      `${slots} slots of table ${table} elected new leaders in place of ${node}; no write was lost`,
+      `${countOf(slots, "slot")} of table ${table} elected new leaders in place of ${node}; no write was lost`,
     );
     this.#onStep(failoverStep(node, [table], { slots }));
   }
 
   noteLostMajority(table: string, slots: number): void {
-    this.#addNow("MajorityLost", `${slots} slots of table ${table} lost the majority of their voters`);
-    const text = (tally: Tally) => `${slotsOf(tally)} lost the majority of their voters`;
+    this.#addNow(
+      "MajorityLost",
+      `${countOf(slots, "slot")} of table ${table} lost the majority of ${pluralize(slots, "its", "their")} voters`,
+    );
+    const text = (tally: Tally) =>
+      `${slotsOf(tally)} lost the majority of ${pluralize(tally.count("slots"), "its", "their")} voters`;
     this.#onStep({ kind: "MajorityLost", severity: "error", ...burstOf(table, slots), text });
   }
 
   noteReplacedMajority(table: string, slots: number): void {
-    const what = `the voters of ${slots} slots of table ${table} were replaced on request`;
+    const what = `the voters of ${countOf(slots, "slot")} of table ${table} were replaced on request`;
     this.#addNow("Failover", `${what}; acknowledged writes may be lost`);
     const text = (tally: Tally) =>
       `the voters of ${slotsOf(tally)} were replaced on request; acknowledged writes may be lost`;
@@ -161,7 +165,7 @@ function failoverStep(
 
 function describeLoss(missingEntries: number): string {
   return missingEntries > 0
-    ? `they lack at least ${missingEntries} log entries`
+    ? `they lack at least ${countOf(missingEntries, "log entry")}`
     : "no acknowledged write is known to be missing";
 }
 

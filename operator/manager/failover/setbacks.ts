@@ -7,6 +7,7 @@
  * Heartbeats are not stored, so a manager that was elected in between cannot detect the loss.
  */
 
+import { countOf } from "../../../node/base/text/count-of.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { RegisterRequest } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../../node/meta/ids.ts";
@@ -107,7 +108,7 @@ export class Setbacks {
         return table === undefined ? [] : [{ table, slots }];
       });
       if (nowMs >= untilMs || listed.length === 0) return [];
-      const counts = listed.map(({ table, slots }) => `${table}: ${slots} slots`).join(", ");
+      const counts = listed.map(({ table, slots }) => `${table}: ${countOf(slots, "slot")}`).join(", ");
       return makeFinding("DataRolledBack", {
         title: `${name} came back with missing data`,
         text: `${name} came back with missing data in slots that have no other replica: ${counts}`,

@@ -1,6 +1,7 @@
 /** Tracks the progress of copies and moves, and when they last advanced, from the nodes' heartbeats. In memory only. */
 
 import type { Clock } from "../../../node/base/clock.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { type HeartbeatRequest, REPLICA_IN_SYNC } from "../../../node/meta/api/manager-api.ts";
 import type { Blocker, CopyReport } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
@@ -130,7 +131,7 @@ export class MoveProgress {
   explainFailures(state: ClusterState): Blocker[] {
     return usableNodes(state).flatMap(({ id, name }) => {
       const failing = [...(this.#copies.get(id)?.values() ?? [])].filter(keepsFailing);
-      const text = `${name} keeps failing to copy ${failing.length} slots (${failing[0]?.failure?.reason}): fix the cause, or run \`pika drain ${name}\``;
+      const text = `${name} keeps failing to copy ${countOf(failing.length, "slot")} (${failing[0]?.failure?.reason}): fix the cause, or run \`pika drain ${name}\``;
       return failing.length === 0 ? [] : [{ reason: "MoveFailed", text, nodes: [] }];
     });
   }

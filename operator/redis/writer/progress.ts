@@ -1,6 +1,7 @@
 /** The progress, rate and remaining time of an import, an export or a restore. Also formats numbers and keys for output. */
 
 import { type Clock, every } from "../../../node/base/clock.ts";
+import { pluralize } from "../../../node/base/text/count-of.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { Printer } from "../patience.ts";
 
@@ -74,8 +75,7 @@ export class Progress {
   describe(): string {
     const { phase, unit, done, total, details = [], perSecond, secondsLeft } = this.measure();
     const percent = `(${total === 0 ? 100 : Math.floor((100 * done) / total)} %)`;
-    const keys =
-      done < total ? `${formatNumber(done)} of ${formatNumber(total)} keys ${percent}` : `${formatNumber(done)} keys`;
+    const keys = done < total ? `${formatNumber(done)} of ${formatNumber(total)} keys ${percent}` : formatKeys(done);
     const parts = [unit === "keys" ? keys : `${formatBytes(done)} of ${formatBytes(total)} ${percent}`, ...details];
     if (perSecond && unit === "keys") parts.push(`${formatNumber(perSecond.done)} keys/s`);
     if (unit === "bytes" || (perSecond && perSecond.bytes > 0))
@@ -87,7 +87,7 @@ export class Progress {
 
 /** Formats a count like `1 key` or `1,234 keys`. */
 export function formatKeys(count: number): string {
-  return `${formatNumber(count)} key${count === 1 ? "" : "s"}`;
+  return `${formatNumber(count)} ${pluralize(count, "key")}`;
 }
 
 /** Formats a number like `1,234,567`. */

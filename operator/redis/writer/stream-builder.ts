@@ -8,6 +8,7 @@
  */
 
 import { OperatingError } from "../../../node/base/errors.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { formatId, MAX_ID, type StreamId } from "../../../node/datatypes/stream/id.ts";
 import type { Command } from "../command-socket.ts";
 import { fieldsOf, itemsOf } from "../server.ts";
@@ -302,7 +303,7 @@ async function verifyGroups(
     //   and XCLAIM ignores ids that are not in the stream.
     const lostCount = pending - Number(row?.get("pending"));
     if (!(Number(row?.get("consumers")) >= consumers) || (lostCount !== 0 && !isLive)) throw lostPieces();
-    const of = `of the ${pending} pending entries of group ${quote(name)}`;
+    const of = `of the ${countOf(pending, "pending entry")} of group ${quote(name)}`;
     if (lostCount > 0) onLoss(`${lostCount} ${of}, which were deleted or trimmed from the stream`);
     if (released > 0) onLoss(`the release by XNACK of ${released} ${of}`);
   }

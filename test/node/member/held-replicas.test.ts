@@ -34,7 +34,7 @@ test("a restarted node has rejoined once it has dialled its peers and each of it
   Object.assign(replicas[0] as object, { shard: { isServing: true } });
   Object.assign(replicas[1] as object, { role: "follower" });
   following.push({ replica: 11, isInSync: false });
-  expect(held.missing()).toMatch(/1 replicas.*slot 1, table 1, is not in sync/);
+  expect(held.missing()).toMatch(/1 replica to recover.*slot 1, table 1, is not in sync/);
   await clock.advanceAsync(1000);
   expect(isBack).toBe(false);
   Object.assign(following[0] as object, { isInSync: true });

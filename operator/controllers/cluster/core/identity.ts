@@ -3,6 +3,7 @@
  * The id is written to the status before anything is created. Pure.
  */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import { etcdReplicas } from "../../../resources/addresses.ts";
 import { CLUSTER_ID, COMPONENT_LABEL, CREATED_FOR, MEMBERS, ZONE_LABEL } from "../../../resources/child-names.ts";
 import type { Claim, ClusterObservation } from "../../core/cluster-observation.ts";
@@ -79,7 +80,7 @@ const MAKE_AGAIN = "delete this PikaCluster (its volumes are kept) and create it
 function findOtherSize(members: readonly Claim[], size: string): string | undefined {
   const other = members.find(({ metadata }) => (metadata.annotations?.[MEMBERS] ?? size) !== size);
   const before = other?.metadata.annotations?.[MEMBERS];
-  const what = `the volume ${other?.metadata.name} belongs to an etcd of ${before} members`;
+  const what = `the volume ${other?.metadata.name} belongs to an etcd of ${countOf(Number(before), "member")}`;
   return other && `${what}, spec.etcd.managed.replicas is ${size}: ${MAKE_AGAIN} ${before}`;
 }
 

@@ -1,5 +1,6 @@
 /** Derives `Ready`, `Available` and `ReplicationHealthy` from findings. Each condition lists the most harmful finding first. Pure. */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { SlotCounts } from "../../../../node/meta/api/manager-api.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
 import { makeCondition } from "../conditions.ts";
@@ -52,7 +53,7 @@ function describeCauses(causes: Health, details: Health): Blocker | undefined {
 export function judgeAvailable(health: Health, { total, withLeader }: SlotCounts, hasNodes = true): Condition {
   const causes = health.filter(({ route }) => route.available !== undefined);
   const worst = causes[0]?.route.available;
-  const led = `${withLeader} of ${total} slots have a leader`;
+  const led = `${withLeader} of ${countOf(total, "slot has", "slots have")} a leader`;
   if (worst === undefined) {
     const isServed = withLeader === total && hasNodes;
     return makeCondition("Available", isServed, {
@@ -80,6 +81,6 @@ export function judgeReplication(health: Health, { underReplicated }: SlotCounts
     });
   }
   const isHealthy = underReplicated === 0;
-  const message = `${underReplicated} slots have fewer replicas in sync than wanted`;
+  const message = `${countOf(underReplicated, "slot has", "slots have")} fewer replicas in sync than wanted`;
   return makeCondition("ReplicationHealthy", isHealthy, { reason: isHealthy ? "InSync" : "ReplicasBehind", message });
 }

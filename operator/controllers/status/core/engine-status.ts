@@ -3,6 +3,7 @@
  * They show the node count per engine, the progress or blocker of a conversion, and whether another engine is recommended.
  */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import { engineOf } from "../../../../node/meta/reports/engine-report.ts";
 import { membersOf } from "../../../api/v1alpha1/cluster/storage-engines.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
@@ -92,7 +93,7 @@ function reportApplied(observation: ClusterObservation, manager: LeadingManager,
     return blockedBy ? report("False", blockedBy, "not all nodes could use RocksDB") : { conditions: [] };
   // A node with an empty database counts as done, because it adopts the engine at its first write.
   const done = members.filter(({ load }) => load && (engineOf(load) ?? wanted) === wanted);
-  const count = `${done.length} of ${members.length} nodes use ${wanted}`;
+  const count = `${done.length} of ${countOf(members.length, "node uses", "nodes use")} ${wanted}`;
   const isPending = members.some((node) => node.load && !done.includes(node) && !node.load.storage?.blocker);
   if (isPending || converting.length > 0)
     return report("False", CONVERTING_ENGINE, [count, ...converting.map(describeConverting)].join("; "));

@@ -3,6 +3,7 @@
  * Deleting a PikaTable with `deletionPolicy: Retain` leaves such a table. Pure.
  */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
 import { makeCondition } from "../../core/conditions.ts";
@@ -23,7 +24,10 @@ export function reportOrphans({ live, orphanedTables }: ClusterObservation): Rep
   const lines = listed.slice(0, MAX_LISTED).map((table) => ({ subjects: [table.name], message: describe(table) }));
   const rest = listed.slice(MAX_LISTED).map(({ name }) => name);
   if (rest.length > 0)
-    lines.push({ subjects: rest, message: `${rest.length} more tables have no PikaTable: ${rest.join(", ")}` });
+    lines.push({
+      subjects: rest,
+      message: `${countOf(rest.length, "more table has", "more tables have")} no PikaTable: ${rest.join(", ")}`,
+    });
   const message = lines.map((line) => line.message).join("\n");
   return {
     conditions: [makeCondition(TABLES_ORPHANED, true, { reason: "PikaTableMissing", message })],

@@ -1,5 +1,6 @@
 /** Derives a resource's events from the difference between its old and new status. A changed message alone causes no event. Pure. */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { RequestedSpec } from "../../../../node/meta/api/manager-api.ts";
 import { rowOf } from "../../../diagnosis/reasons.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
@@ -252,7 +253,8 @@ export function eventsOfCluster(
   const step = find(after, SCALING_OUT);
   if (step && (after.nodes?.desired ?? 0) > (before?.nodes?.desired ?? 0)) add("NodesAdded", step.message);
   const [had, has] = [before?.nodes?.current, after.nodes?.current];
-  if (had !== undefined && has !== undefined && had > 0 && had !== has) add("Scaled", `${had} → ${has} nodes`);
+  if (had !== undefined && has !== undefined && had > 0 && had !== has)
+    add("Scaled", `${had} → ${countOf(has, "node")}`);
   events.push(
     ...eventsOfNotices(before, after, notices),
     ...eventsOfBegins(before, after),

@@ -3,6 +3,7 @@
  * If two archivers write the same archive, each table's status comes from the archiver that is further ahead.
  */
 
+import { pluralize } from "../../../../node/base/text/count-of.ts";
 import { formatTime } from "../../../../node/base/text/format-time.ts";
 import { listSome } from "../../../../node/base/text/list-some.ts";
 import {
@@ -210,7 +211,7 @@ function findUnknownTables(state: ClusterState): Finding[] {
 }
 
 function listNames(names: readonly string[]): string {
-  return `${names.length === 1 ? "table" : "tables"} ${listSome(names, { max: MAX_LISTED_NAMES })}`;
+  return `${pluralize(names.length, "table")} ${listSome(names, { max: MAX_LISTED_NAMES })}`;
 }
 
 /** Lists notes for the user that do not affect the backup's health. */

@@ -3,12 +3,12 @@
  * Each says what the table waits for, and what the user can do. Pure.
  */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { votersOf } from "../../../../node/meta/topology/voters.ts";
 import { type Explanation, makeFinding } from "../../../diagnosis/finding.ts";
-import { countOf } from "../../../diagnosis/wording.ts";
 import { type ClusterState, isRetired, type Observations, type TableRecord } from "../../core/cluster-state.ts";
 import { leaderNodeOf } from "../../core/slot-changes.ts";
 import { isLost } from "../../failover/core/lost-slots.ts";
@@ -44,7 +44,7 @@ export function findConsensusFaults(state: ClusterState, record: TableRecord, ob
     findings.push(
       makeFinding("ElectingLeader", {
         title: `Table ${name} is electing leaders`,
-        text: `${electing.length} slots are electing a leader`,
+        text: `${countOf(electing.length, "slot is", "slots are")} electing a leader`,
         remedy: "if this lasts, check the links between their nodes",
         tables,
         slots: electing.length,
@@ -73,7 +73,7 @@ export function explainStuck(state: ClusterState, slots: Slots, observed: Observ
   if (leaders.length === 0) return undefined;
   return {
     reason: "WaitingForFormerLeader",
-    text: `the first election of ${waiting.length} slots waits for their former leader (${listNames(leaders)}), which may have the last writes`,
+    text: `the first election of ${countOf(waiting.length, "slot")} waits for the former leader (${listNames(leaders)}), which may have the last writes`,
     remedy: `if no failover replaces it, bring it back, or run ${remedy(leaders[0])}`,
     slots: waiting.length,
     nodes: leaders,
@@ -94,7 +94,7 @@ function explainLacking(state: ClusterState, slots: Slots, observed: Observation
     state,
     missing.map(({ node }) => node),
   );
-  const text = `${slots.length} slots have no majority of voters (${causes.join("; ")})`;
+  const text = `${countOf(slots.length, "slot has", "slots have")} no majority of voters (${causes.join("; ")})`;
   const what = { reason: "MajorityLost", text, slots: slots.length, nodes } as const;
   if (!hasSurvivor) return { ...what, remedy: "bring those nodes back" };
   const back = down === undefined ? "" : "bring the nodes that are down back, or, if they have stopped for good, ";

@@ -10,6 +10,7 @@
  * Invariant: each step changes the phase of all the table's slots in one epoch. It never changes their replicas or leaders.
  */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
 import { isBarred } from "../../../../node/meta/lease-rules.ts";
 import type { Consensus, Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
@@ -138,7 +139,7 @@ export function findModeBlocker(state: ClusterState, record: TableRecord, observ
   const isJoining = consensusOf(state, id) === undefined;
   const wanted = aimedReplicas(state, record, 1);
   if (isJoining && slots.some((slot) => slot.replicas.length !== wanted || votersOf(slot).length !== wanted))
-    return `each slot has ${wanted} replicas in sync`;
+    return `each slot has ${countOf(wanted, "replica")} in sync`;
   const late = listLate(state, id, observed);
   if (late.length > 0) return `the replicas on ${listNames(late)} are in sync`;
   if (slots.some(({ move, successor }) => move !== undefined || successor !== undefined))

@@ -1,10 +1,11 @@
 /** Reports replay backlogs, and the slots that no follower could take over promptly. Pure. */
 
+import { countOf, pluralize } from "../../../../node/base/text/count-of.ts";
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import type { Replica, SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { makeFinding } from "../../../diagnosis/finding.ts";
-import { countOf, formatSeconds, joinNames, nameTables } from "../../../diagnosis/wording.ts";
+import { formatSeconds, joinNames, nameTables } from "../../../diagnosis/wording.ts";
 import type { ClusterState, Observations, ObservedBacklog } from "../../core/cluster-state.ts";
 import { isFullCopy } from "../../core/set-standing.ts";
 import { findSlots, type PlacedSlot } from "../../core/slot-changes.ts";
@@ -80,7 +81,7 @@ function describeBacklogs(state: ClusterState, node: NodeId, backlogs: readonly 
     state,
     backlogs.map(({ placed }) => placed),
   );
-  const entries = backlogs.reduce((sum, { entryCount }) => sum + entryCount, 0).toLocaleString("en-US");
+  const entryCount = backlogs.reduce((sum, { entryCount }) => sum + entryCount, 0);
   const longest = (field: "ageMs" | "replayMs") =>
     formatSeconds(Math.round(backlogs.reduce((most, backlog) => Math.max(most, backlog[field]), 0) / 1000));
   const ledCount = backlogs.filter(({ isLeader }) => isLeader).length;
@@ -90,7 +91,7 @@ function describeBacklogs(state: ClusterState, node: NodeId, backlogs: readonly 
     title: `${name} has a replay backlog`,
     text: `${name} has not applied all the log entries that it has received for ${nameTables(tables)}${outage}`,
     figures: [
-      `${entries} entries in ${countOf(backlogs.length, "slot")}; ` +
+      `${entryCount.toLocaleString("en-US")} ${pluralize(entryCount, "entry")} in ${countOf(backlogs.length, "slot")}; ` +
         `the oldest arrived ${longest("ageMs")} ago, and the replay needs about ${longest("replayMs")}`,
     ],
     remedy: "give the node a faster disk, more memory or more CPU, or write less",

@@ -15,6 +15,7 @@
  * That election then needs the successor's vote instead of the failed leader's.
  */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import { REPLICA_COPYING, REPLICA_IN_SYNC, REPLICA_ORPHANED } from "../../../../node/meta/api/manager-api.ts";
 import type { NodeId, TableId } from "../../../../node/meta/ids.ts";
 import { isBarred } from "../../../../node/meta/lease-rules.ts";
@@ -204,10 +205,10 @@ export function explainBlocker(
   const back = `bring ${[name, ...down.slice(0, 3)].join(" or ")} back`;
   return stuck.some((placed) => placed.slot.consensus !== undefined || forced.eligible(placed).length > 0)
     ? {
-        text: `${stuck.length} slots have no follower that is known to have their last writes`,
+        text: `${countOf(stuck.length, "slot has", "slots have")} no follower that is known to have the last writes`,
         remedy: `${back}, or run ${force}`,
       }
-    : { text: `${stuck.length} slots have no other replica that could lead`, remedy: back };
+    : { text: `${countOf(stuck.length, "slot has", "slots have")} no other replica that could lead`, remedy: back };
 }
 
 function explainBar(state: ClusterState, node: NodeId, view: FailoverView): FailoverBlocker | undefined {
@@ -351,13 +352,13 @@ class SuccessorChoice {
       slots
         .flatMap(({ slot }) => replicaOn(slot, node) ?? [])
         .reduce((sum, { id }) => sum + (view.positionOf(id)?.index ?? 0), 0);
-    const countOf = (node: NodeId) => this.#chosenCounts.get(node) ?? 0;
+    const chosenCountOf = (node: NodeId) => this.#chosenCounts.get(node) ?? 0;
     const isDoubtful = (node: NodeId) => slots.some(({ slot }) => this.#mayMissEntries(slot, node, nodes));
     const chosen = chooseBest(
-      { slots, nodes, isDoubtful, isAvailable: hasPromised, logLengthOf: indexOf, isLeaving, loadOf: countOf },
+      { slots, nodes, isDoubtful, isAvailable: hasPromised, logLengthOf: indexOf, isLeaving, loadOf: chosenCountOf },
       view,
     );
-    if (chosen !== undefined) this.#chosenCounts.set(chosen, countOf(chosen) + slots.length);
+    if (chosen !== undefined) this.#chosenCounts.set(chosen, chosenCountOf(chosen) + slots.length);
     return chosen;
   }
 

@@ -4,6 +4,7 @@
  * A new leader then waits for that replica (node/replication/core/candidacy.ts). For slots with set members, see in-sync/core/set-findings.ts.
  */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { hasSetMembers } from "../../../../node/meta/topology/in-sync-set.ts";
@@ -37,7 +38,7 @@ export function explainWaitingLeaders(state: ClusterState, reports: NodeReports)
     const down = [...nodes].filter((node) => !reports.isAlive(node)).map(nameOf);
     return makeFinding("NoFailoverCandidate", {
       title: `Slots of ${leader} wait for ${joinNames(down)}`,
-      text: `${leader} does not serve ${placed.length} slots, because their last writes may exist only on ${down.join(", ")}`,
+      text: `${leader} does not serve ${countOf(placed.length, "slot")}, because the last writes may exist only on ${down.join(", ")}`,
       remedy: `bring ${down.length > 1 ? "those nodes" : "that node"} back, or run \`pika failover ${leader} --to ${leader} --accept-data-loss\``,
       nodes: [leader, ...down],
       tables: [...new Set(placed.flatMap(({ table }) => state.tables.get(table)?.table.name ?? []))],

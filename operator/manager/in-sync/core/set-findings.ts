@@ -3,12 +3,13 @@
  * A slot whose leader is merely down has the finding of its blocked failover instead (failover/core/failover.ts).
  */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { hasSetMembers } from "../../../../node/meta/topology/in-sync-set.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { makeFinding } from "../../../diagnosis/finding.ts";
-import { countOf, joinNames } from "../../../diagnosis/wording.ts";
+import { joinNames } from "../../../diagnosis/wording.ts";
 import { type ClusterState, isRetired } from "../../core/cluster-state.ts";
 import { findSlots, leaderNodeOf, type PlacedSlot } from "../../core/slot-changes.ts";
 import { isLed } from "../../core/status.ts";

@@ -1,10 +1,10 @@
 /** Proposes split keys from the samples of a table's slots. Pure. */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { SlotSample } from "../../../../node/meta/api/insight-relay.ts";
 import type { Measure, ProposalReply } from "../../../../node/meta/api/ranges-api.ts";
 import type { KeyRange } from "../../../../node/meta/tables/key-ranges.ts";
 import { MAX_SPLIT_KEY_BYTES } from "../../../../node/meta/tables/split-keys.ts";
-import { countOf } from "../../../diagnosis/wording.ts";
 import { cutEvenly, type Part, type Steps, type WeightedKey } from "./even-cuts.ts";
 import { roundFigure } from "./traffic.ts";
 

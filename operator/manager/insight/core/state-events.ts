@@ -3,10 +3,10 @@
  * Unchanged records are skipped by object identity.
  */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { listDeclared, listDynamic } from "../../../../node/meta/tables/table-users.ts";
 import type { TopologyTable } from "../../../../node/meta/topology/topology.ts";
-import { countOf } from "../../../diagnosis/wording.ts";
 import type { ClusterState } from "../../core/cluster-state.ts";
 import { leaderNodeOf } from "../../core/slot-changes.ts";
 import { findLoadEvents } from "../../leader-load/core/load-events.ts";

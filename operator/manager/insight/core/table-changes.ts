@@ -4,6 +4,7 @@
  */
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
+import { pluralize } from "../../../../node/base/text/count-of.ts";
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
 import { listSome } from "../../../../node/base/text/list-some.ts";
 import type { TablePriority } from "../../../../node/meta/tables/table-priority.ts";
@@ -89,7 +90,7 @@ function describePassword(before: readonly string[], after: readonly string[]): 
 
 function describeUsers(verb: string, names: readonly string[]): string | undefined {
   if (names.length === 0) return undefined;
-  return `${verb} ${names.length === 1 ? "user" : "users"} ${listSome(names, { max: MAX_NAMES })}`;
+  return `${verb} ${pluralize(names.length, "user")} ${listSome(names, { max: MAX_NAMES })}`;
 }
 
 function joinParts(parts: readonly (string | undefined)[]): string | undefined {

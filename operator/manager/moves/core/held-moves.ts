@@ -1,5 +1,6 @@
 /** Decides which planned moves may start, and which wait for the user to allow them. Pure. */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { Blocker } from "../../../../node/meta/api/moves-api.ts";
 import { type ClusterState, placementOf } from "../../core/cluster-state.ts";
 import { findStale, nameDeclaration } from "../../recovery/core/stale-declarations.ts";
@@ -12,7 +13,7 @@ export function holdMoves(
 ): { readonly due: readonly PlannedMove[]; readonly obstacles: readonly Blocker[] } {
   const { wish, stale } = state.settings.moves ?? {};
   if (wish === "cancel") {
-    const text = `${countSlots(moves)} moves were cancelled: \`pika rebalance\` restarts them`;
+    const text = `${countOf(countSlots(moves), "move was", "moves were")} cancelled: \`pika rebalance\` restarts them`;
     return {
       due: [],
       obstacles: moves.length === 0 ? [] : [{ reason: "Cancelled", text, nodes: keptBy(state, moves) }],
@@ -26,7 +27,7 @@ export function holdMoves(
   if (held.length === 0) return { due, obstacles: [] };
   const declarations = new Set([...new Set(held.map(({ table }) => table))].flatMap(staleOf));
   const names = listNames([...declarations].map((one) => nameDeclaration(state, one)));
-  const text = `${countSlots(held)} moves wait because the metadata were restored from a backup: declare again (${names}), or run \`pika rebalance\``;
+  const text = `${countOf(countSlots(held), "move waits", "moves wait")} because the metadata were restored from a backup: declare again (${names}), or run \`pika rebalance\``;
   return { due, obstacles: [{ reason: "Restored", text, nodes: keptBy(state, held) }] };
 }
 

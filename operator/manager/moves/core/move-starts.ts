@@ -1,6 +1,7 @@
 /** Chooses which of the planned moves start now, and explains what the others wait for. Pure. */
 
 import { present } from "../../../../node/base/assert.ts";
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { Blocker } from "../../../../node/meta/api/moves-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { MAX_REPLICAS } from "../../../../node/meta/topology/assignment-codec.ts";
@@ -175,7 +176,7 @@ export function explainWaits(
     return view.isAlive(node) ? "unreached" : "down";
   });
   const text = [...groups].map(([kind, nodes]) => WAITS[kind](listNames(namesOf(new Set(nodes))))).join("; ");
-  const unledText = `moves wait for ${unled.size} slots that have no leader: \`pika status\` says what these need`;
+  const unledText = `moves wait for ${countOf(unled.size, "slot that has", "slots that have")} no leader: \`pika status\` says what these need`;
   return [
     ...(blocking.size === 0 ? [] : [{ reason: "NodeAway", text, nodes: namesOf(kept) }]),
     ...(unled.size === 0 ? [] : [{ reason: "NodeAway", text: unledText, nodes: namesOf(keptByUnled) }]),

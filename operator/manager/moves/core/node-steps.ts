@@ -8,6 +8,7 @@
  * 4. No request removes the last copy of a slot, or the majority of its voters.
  */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { DrainRequest, RetireRequest } from "../../../../node/meta/api/node-steps-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import type { TopologyNode } from "../../../../node/meta/topology/topology.ts";
@@ -120,7 +121,7 @@ function drainFault(state: ClusterState, node: TopologyNode): StepResult | undef
   }
   const held = holdingsOf(state, node.id);
   if (held.length === 0) return undefined;
-  const tables = listTables(held.map(({ table, replicas }) => `${table}: ${replicas} replicas`));
+  const tables = listTables(held.map(({ table, replicas }) => `${table}: ${countOf(replicas, "replica")}`));
   return refuse("HoldsReplicas", `node ${node.name} still holds replicas (${tables})`);
 }
 
@@ -138,7 +139,9 @@ function lossFault(
     (placed) => leaderNodeOf(placed.slot) !== node.id || !isCovered(placed),
   );
   if (unsafe.length === 0) return majorityFault(state, node, copies);
-  const tables = listTables(countByTable(state, unsafe).map(({ table, slots }) => `${table}: ${slots} slots`));
+  const tables = listTables(
+    countByTable(state, unsafe).map(({ table, slots }) => `${table}: ${countOf(slots, "slot")}`),
+  );
   const remedy = isDamaged
     ? suggestDamageRemedy(state, { node, unsafe }, copies)
     : "bring it back, wait for its followers, or delete those tables";
@@ -151,7 +154,7 @@ function lossFault(
 function majorityFault(state: ClusterState, node: TopologyNode, observed: Observations): StepResult | undefined {
   const needing = slotsNeedingVote(state, node.id, observed);
   if (needing.length === 0) return undefined;
-  const tables = listTables(needing.map(({ table, slots }) => `${table}: ${slots} slots`));
+  const tables = listTables(needing.map(({ table, slots }) => `${table}: ${countOf(slots, "slot")}`));
   const message =
     `without node ${node.name}, slots of consistent tables have no majority in sync (${tables}): ` +
     `bring nodes back and wait for them, or run \`pika failover ${node.name} --accept-data-loss\` first`;
@@ -165,7 +168,7 @@ function stuckFault(
 ): StepResult | undefined {
   const stuck = slotsWithoutSuccessor(state, node.id, known);
   if (stuck.length === 0) return undefined;
-  const tables = listTables(stuck.map(({ table, slots }) => `${table}: ${slots} slots`));
+  const tables = listTables(stuck.map(({ table, slots }) => `${table}: ${countOf(slots, "slot")}`));
   const message = `no replica can take over the slots of node ${node.name} (${tables}) until the other nodes that hold them are back`;
   return refuse("HoldsReplicas", message);
 }
@@ -173,7 +176,7 @@ function stuckFault(
 /** Joins the first MAX_NAMED texts, and adds a count of the rest. */
 function listTables(texts: readonly string[]): string {
   const more = texts.length - MAX_NAMED;
-  return [...texts.slice(0, MAX_NAMED), ...(more > 0 ? [`${more} more tables`] : [])].join(", ");
+  return [...texts.slice(0, MAX_NAMED), ...(more > 0 ? [countOf(more, "more table")] : [])].join(", ");
 }
 
 function change(

@@ -5,6 +5,7 @@
  */
 
 import { present } from "../../../../node/base/assert.ts";
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import { formatBytes } from "../../../../node/base/text/format-bytes.ts";
 import { listSome } from "../../../../node/base/text/list-some.ts";
 import type { Blocker } from "../../../../node/meta/api/moves-api.ts";
@@ -57,7 +58,7 @@ function explain(fleet: Fleet, record: TableRecord, { stuck, full, lackingCount 
   const kept = [...stuck].filter(([node]) => fleet.node(node).state !== "retired");
   const nodes = kept.map(([node]) => fleet.node(node).name);
   const count = kept.reduce((sum, [, replicaCount]) => sum + replicaCount, 0);
-  const staying = count === 0 ? "" : `, so ${count} replicas stay on ${listNames(nodes)}`;
+  const staying = count === 0 ? "" : `, so ${countOf(count, "replica stays", "replicas stay")} on ${listNames(nodes)}`;
   const obstacles: Blocker[] = [];
   const say = (reason: string, text: string) =>
     obstacles.push({ reason, text: `table ${table}: ${text}`, table, nodes });
@@ -70,11 +71,14 @@ function explain(fleet: Fleet, record: TableRecord, { stuck, full, lackingCount 
     ];
     say(
       "TooFewNodes",
-      `it wants ${replicas} replicas of each slot and may use ${allowed.length} of the nodes${staying}: ${ways.join(", or ")}`,
+      `it wants ${countOf(replicas, "replica")} of each slot and may use ${allowed.length} of the nodes${staying}: ${ways.join(", or ")}`,
     );
   } else if (firstFull !== undefined) {
     const lack = explainRoom(fleet.node(firstFull[0]).name, at(fleet.rooms, firstFull[0]), firstFull[1]);
-    const lacking = lackingCount === 0 ? "" : `, ${count === 0 ? "so" : "and"} ${lackingCount} slots lack a replica`;
+    const lacking =
+      lackingCount === 0
+        ? ""
+        : `, ${count === 0 ? "so" : "and"} ${countOf(lackingCount, "slot lacks", "slots lack")} a replica`;
     say("NoRoom", `${lack}${staying}${lacking}: enlarge the volumes, or add nodes`);
   } else if (count > 0) {
     const ways = "start them, run `pika handover NODE --undo`, or add nodes";
@@ -86,7 +90,7 @@ function explain(fleet: Fleet, record: TableRecord, { stuck, full, lackingCount 
   const zoneCount = new Set(allowed.map(({ zone }) => zone)).size;
   const empty = record.spec.placement?.zones?.filter((zone) => !allowed.some((node) => node.zone === zone)) ?? [];
   if (empty.length > 0 && zoneCount < replicas) {
-    const text = `table ${table}: its ${replicas} replicas share ${zoneCount} zones, because it has no usable node in ${listNames(empty)}: add nodes there, or change placement.zones`;
+    const text = `table ${table}: its ${replicas} replicas share ${countOf(zoneCount, "zone")}, because it has no usable node in ${listNames(empty)}: add nodes there, or change placement.zones`;
     obstacles.push({ reason: "TooFewZones", text, table, nodes: [] });
   }
   return obstacles;

@@ -1,5 +1,6 @@
 /** Reports the tables whose replicas share a machine or a zone, with the cause. Pure. */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { Colocation, ReplicaSpread } from "../../../../node/meta/api/machines-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
@@ -89,7 +90,7 @@ function findColocation(
     return report("SharedMachine", onOneMachine, `${shared}; ${PENDING}`);
   }
   const remedy = `run nodes on more machines${record.spec.placement ? ", or widen the table's placement" : ""}`;
-  const cause = `the table has ${replicas} replicas and its nodes run on ${count} ${count === 1 ? "machine" : "machines"}`;
+  const cause = `the table has ${countOf(replicas, "replica")} and its nodes run on ${countOf(count, "machine")}`;
   return report("TooFewMachines", onOneMachine, `${shared}, because ${cause}: ${remedy}`);
 }
 

@@ -8,6 +8,7 @@
  * 3. New epochs, table ids and replica ids are higher than those in the topology, even if the clock is wrong.
  */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { addGap } from "../../../../node/meta/topology/gaps.ts";
 import type { Topology, TopologyNode } from "../../../../node/meta/topology/topology.ts";
@@ -42,7 +43,7 @@ export function findRebuildBlocker(
   const missing = absent.filter((node) => knownEpochOf(namesakeOf(node)?.id ?? node.id) !== 0);
   if (missing.length === 0) return undefined;
   return (
-    `waiting for ${missing.length} of ${members.length} nodes: ${nameAll(missing)}; ` +
+    `waiting for ${missing.length} of ${countOf(members.length, "node")}: ${nameAll(missing)}; ` +
     "if a node's data is lost, start it under the same name with an empty data directory"
   );
 }

@@ -7,12 +7,13 @@
  * 3. If a user overrides such a drain, the manager leaves the node alone until it has served again.
  */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { Blocker } from "../../../../node/meta/api/moves-api.ts";
 import { REPLACEMENT_OWNER } from "../../../../node/meta/api/replacement-api.ts";
 import type { NodeId } from "../../../../node/meta/ids.ts";
 import { votersOf } from "../../../../node/meta/topology/voters.ts";
 import type { Explanation } from "../../../diagnosis/finding.ts";
-import { countOf, joinNames, nameTables } from "../../../diagnosis/wording.ts";
+import { joinNames, nameTables } from "../../../diagnosis/wording.ts";
 import { type ClusterState, type NodeRecord, withEntry } from "../../core/cluster-state.ts";
 import { isFullCopy, usesSet } from "../../core/set-standing.ts";
 import { findSlots, leaderNodeOf, type PlacedSlot } from "../../core/slot-changes.ts";

@@ -3,8 +3,9 @@
  * The delay is limited, because a cluster whose disks cannot keep up may need this very update, for example to get more cache.
  */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { RestartSafetyReply } from "../../../../node/meta/api/manager-api.ts";
-import { countOf, formatSeconds } from "../../../diagnosis/wording.ts";
+import { formatSeconds } from "../../../diagnosis/wording.ts";
 
 /** The longest delay of one restart. A wait that nobody has asked about for as long is forgotten. */
 export const REPLAY_WAIT_MS = 600_000;

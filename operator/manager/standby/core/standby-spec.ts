@@ -5,6 +5,7 @@
  */
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { RequestedSpec, TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import type { StandbySpec } from "../../../../node/meta/api/standby-api.ts";
 import { isAwaitingSource, type TableRecord } from "../../core/cluster-state.ts";
@@ -49,11 +50,11 @@ export function findShapeMismatch(
     if (slots === undefined || slots === actual.slots) return undefined;
     return {
       field: "slots",
-      has: `${actual.slots} slots${actual.splitKeys ? " with distribution Range" : ""}, not ${slots}`,
+      has: `${countOf(actual.slots, "slot")}${actual.splitKeys ? " with distribution Range" : ""}, not ${slots}`,
     };
   }
   if (actual.splitKeys === undefined)
-    return { field: "splitKeys", has: `distribution Hash with ${actual.slots} slots, not Range` };
+    return { field: "splitKeys", has: `distribution Hash with ${countOf(actual.slots, "slot")}, not Range` };
   if (actual.splitKeys.length !== splitKeys.length)
     return { field: "splitKeys", has: `${actual.splitKeys.length} split keys, not ${splitKeys.length}` };
   const index = actual.splitKeys.findIndex((key, at) => key !== splitKeys[at]);

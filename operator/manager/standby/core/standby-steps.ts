@@ -7,6 +7,7 @@
  */
 
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import { tagOfPromotion } from "../../../../node/meta/api/promotion-tag.ts";
 import type { StandbyProblem, StandbyReport, StandbySource } from "../../../../node/meta/api/standby-api.ts";
 import type { TableId } from "../../../../node/meta/ids.ts";
@@ -99,7 +100,7 @@ function takeShape(state: ClusterState, record: TableRecord, source: StandbySour
     );
   const tooLarge = findRangeSizeFault(state, shaped.table) ?? roomFault(state, shaped)?.message;
   if (tooLarge !== undefined)
-    return refuse(`this cluster has no room for the source's ${source.slots} slots: ${tooLarge}`);
+    return refuse(`this cluster has no room for the source's ${countOf(source.slots, "slot")}: ${tooLarge}`);
   return { state: withRecord(state, shaped) };
 }
 

@@ -20,11 +20,11 @@ async function run(before: object, after?: object): Promise<string[]> {
 }
 
 const NOTHING = "no slot of t is known to be lost: nothing was changed";
-const recreated = (count: number) => `${count} of 8 slots of t were recreated empty`;
+const recreated = (count: number) => `${count} of 8 slots of t ${count === 1 ? "was" : "were"} recreated empty`;
 const replaced = (count: number) =>
   `the lost majority of ${count} of 8 slots of t was replaced: acknowledged writes may be lost`;
 const stuck = (count: number) =>
-  `${count} slots still have no majority: \`pika status\` names their nodes and the remedy`;
+  `${count} slots still have no majority: \`pika status\` names the nodes and the remedy`;
 
 test.each<[object, object | undefined, string[]]>([
   [{ withoutMajority: 8 }, {}, [replaced(8)]],
@@ -35,7 +35,7 @@ test.each<[object, object | undefined, string[]]>([
   [
     { withLeader: 4, lost: 1 },
     {},
-    [recreated(1), "3 slots without a leader are unchanged: a node may still have their data"],
+    [recreated(1), "3 slots without a leader are unchanged: a node may still have the data"],
   ],
 ])(
   "accept-loss prints how many slots it recovered or left unchanged, given the slot counts %j",

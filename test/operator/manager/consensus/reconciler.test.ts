@@ -481,7 +481,7 @@ describe.each(LAYOUTS)("a change of the consistency mode (spec.leaders = %s)", (
       await play.pass(5000);
       expect([marksOf(play), play.leads[0], play.isBarred(0)]).toEqual([["joining"], count, false]);
       const findings = tableOf(play).findings.filter(({ reason }) => rowOf(reason)?.about === "table");
-      expect(notesOf({ findings })[0]).toContain("waits for their former leader (demo-nodes-0)");
+      expect(notesOf({ findings })[0]).toContain("waits for the former leader (demo-nodes-0)");
       await resolve(play);
       await play.pass(3000);
       expect([marksOf(play), tableOf(play).slots.withLeader]).toEqual([["on"], 16]);

@@ -43,7 +43,7 @@ const kept = (count: number) => [
 
 test.each<[string, object, readonly Claim[], RegExp]>([
   ["fewer etcd members", etcd(1), kept(3), /data-demo-etcd-0 belongs to an etcd of 3 members, .* is 1: .* with 3$/],
-  ["more etcd members", {}, kept(1), /data-demo-etcd-0 belongs to an etcd of 1 members, .* is 3: .* with 1$/],
+  ["more etcd members", {}, kept(1), /data-demo-etcd-0 belongs to an etcd of 1 member, .* is 3: .* with 1$/],
   [
     "zones were added",
     zones("a"),

@@ -186,7 +186,7 @@ test("a damaged node's request to be retired is accepted only if other nodes can
   // No new leader is chosen until all other replicas have reported their log positions.
   expect([without([]), without([2])]).toEqual([0, 1]);
   expect(without([], "EIO")).toBe(0);
-  expect(without([2], "EIO")).toContain("t: 1 slots");
+  expect(without([2], "EIO")).toContain("t: 1 slot");
 });
 
 describe("the summary of a node's replicas", () => {
