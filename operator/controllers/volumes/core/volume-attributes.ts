@@ -7,6 +7,12 @@ import type { Claim, ClusterObservation } from "../../core/cluster-observation.t
 import { type Blocker, waitFor } from "../../core/task.ts";
 import { roleOfClaim, storageOf } from "./volume-roles.ts";
 
+/**
+ * The gRPC codes after which a driver may still be modifying the volume. The CSI resizer records them as errors too, and asks
+ * again. A modification that outlasts one call ends with `DeadlineExceeded`, and the next call may get `Aborted`.
+ */
+const STILL_RUNNING: ReadonlySet<string> = new Set(["DeadlineExceeded", "Canceled", "Aborted"]);
+
 function wantedClass(observation: ClusterObservation, claim: Claim): string | undefined {
   if (claim.status?.phase !== "Bound") return undefined;
   return storageOf(observation, roleOfClaim(claim)).volumeAttributesClassName;
@@ -35,7 +41,8 @@ export function findAttributesWait(observation: ClusterObservation, claim: Claim
     case "InProgress": {
       // This state also stays while the driver keeps failing, as when a cloud allows only one modification in some hours.
       const error = claim.status?.conditions?.find(
-        ({ type, status }) => type === "ModifyVolumeError" && status === "True",
+        ({ type, status, reason = "" }) =>
+          type === "ModifyVolumeError" && status === "True" && !STILL_RUNNING.has(reason),
       );
       if (error) return waitFor("VolumeNotModified", `${lack}, because its driver fails: ${error.message}`);
       return waitFor(

@@ -422,6 +422,8 @@ test("a volume whose driver keeps failing to modify it is not reported as being 
     return `${wait?.reason}: ${wait?.message}`;
   };
   expect(reasonOf([])).toMatch(/^ModifyingVolumes: .*kubectl describe pvc/);
+  const timeout = { type: "ModifyVolumeError", status: "True", reason: "DeadlineExceeded", message: "timed out" };
+  expect(reasonOf([timeout])).toMatch(/^ModifyingVolumes: /);
   expect(reasonOf([{ type: "ModifyVolumeError", status: "True", message: "wait 6 hours" }])).toMatch(
     /^VolumeNotModified: .*wait 6 hours/,
   );
