@@ -103,8 +103,9 @@ nameOverride: ""
 fullnameOverride: ""
 
 # The operator uses 210 MiB for 200 clusters and 350 MiB for 1,000. The heap gets 60 % of the limit.
+# Helm raises a CPU request of 100m if a LimitRange demands it, unless rbac.create is false. `helm template` cannot.
 resources:
-  requests: {cpu: 50m, memory: 192Mi}
+  requests: {cpu: 100m, memory: 192Mi}
   limits: {memory: 512Mi}
 podLabels: {}
 podAnnotations: {}

@@ -13,6 +13,7 @@ import {
   DEPLOYMENTS,
   DISRUPTION_BUDGETS,
   JOBS,
+  LIMIT_RANGES,
   NETWORK_POLICIES,
   PIKA_BACKUPS,
   PIKA_CLUSTERS,
@@ -22,6 +23,7 @@ import {
   SERVICES,
   STATEFUL_SETS,
 } from "../resources/kinds.ts";
+import { itemsOf, type LimitItem, type LimitRange } from "../resources/limit-ranges.ts";
 import type { OperatorRuntime } from "../runtime/operator-runtime.ts";
 import type { LiveBackup } from "./backup/core/named-backups.ts";
 import { type Claim, type LiveCluster, type Pod, trimPod } from "./core/cluster-observation.ts";
@@ -54,6 +56,7 @@ export interface NamespaceCaches {
   readonly backups: ObjectStore<LiveBackup>;
   readonly pods: ObjectStore<Pod>;
   readonly claims: ObjectStore<Claim>;
+  readonly limitRanges: ObjectStore<LimitRange>;
   readonly secrets: SecretReader;
   /** The caches of child objects, keyed by the resource's plural name. */
   readonly children: ReadonlyMap<string, ObjectStore<KubeObject>>;
@@ -64,6 +67,13 @@ export function storeOf({ children }: NamespaceCaches, { plural }: Resource): Ob
   const store = children.get(plural);
   if (!store) throw new Error(`there is no cache of ${plural}`);
   return store;
+}
+
+const BY_NAMESPACE = "namespace";
+
+/** Returns the entries of a namespace's LimitRanges. There are none if the operator may not list them. */
+export function limitsOf({ limitRanges }: NamespaceCaches, namespace: string): LimitItem[] {
+  return itemsOf(limitRanges.byIndex(BY_NAMESPACE, namespace));
 }
 
 function clusterKeys(object: KubeObject): readonly string[] {
@@ -143,6 +153,10 @@ function makeCaches(runtime: OperatorRuntime, namespace: string | undefined): Na
     ),
     pods: runtime.cache<Pod>({ ...where, resource: PODS, labelSelector }, { ...byCluster, trim: trimPod }),
     claims: runtime.cache<Claim>({ ...where, resource: CLAIMS, labelSelector }, byCluster),
+    limitRanges: runtime.cache<LimitRange>(
+      { ...where, resource: LIMIT_RANGES },
+      { indexes: { [BY_NAMESPACE]: ({ metadata }) => [metadata.namespace ?? ""] } },
+    ),
     secrets: runtime.secrets(where),
     children: new Map(CHILD_KINDS.map(child)),
   };
@@ -181,6 +195,15 @@ export class Caches {
 
   has(kind: ReconciledKind, key: string): boolean {
     return this.of(namespaceOf(key))[kind].byKey(key) !== undefined;
+  }
+
+  /** Calls `changed` with the key of each PikaCluster in the namespace of a LimitRange that has changed. */
+  onLimitsChange(changed: (cluster: string) => void): void {
+    for (const { limitRanges, clusters } of this.#byNamespace.values()) {
+      limitRanges.onChange((change) => {
+        for (const key of clusters.keys()) if (namespaceOf(key) === namespaceOf(change.key)) changed(key);
+      });
+    }
   }
 
   /** Enqueues the PikaBackups that a change affects. When a PikaBackup is created or deleted, also enqueues its PikaCluster. */

@@ -108,6 +108,7 @@ export class PikaOperator implements Service {
     const enqueue = (controller: Controller) => (key: string, isEdit: boolean) =>
       controller.add(key, isEdit ? "edit" : "change");
     caches.onBackupChange(enqueue(backups), enqueue(clusters));
+    caches.onLimitsChange((key) => clusters.add(key, "change"));
     // Discard the cached poll of the managers when a pod changes, so that the next restart is not decided on outdated data.
     const invalidate = (key: string): void => {
       if (caches.has("clusters", key)) poller.invalidate(clusterCaller(key));

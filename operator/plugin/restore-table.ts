@@ -15,6 +15,7 @@ import type { ChosenLogin } from "../cli/prompt/table-login.ts";
 import type { StepDeps } from "../cli/steps/at-epoch.ts";
 import { parseTimeOption } from "../cli/time-option.ts";
 import { secretNames } from "../resources/child-names.ts";
+import { itemsOf, type LimitRange } from "../resources/limit-ranges.ts";
 import { type PodPlace, USER } from "../resources/pods.ts";
 import { chooseTargetTls, manualRestoreJob, type TargetTls } from "../resources/restore-job.ts";
 import { LEASE_SECONDS, runAttendedJob } from "./attended-job.ts";
@@ -127,7 +128,12 @@ async function readPlace(link: ClusterLink): Promise<PodPlace> {
   const model = pods.find((pod) => roleOf(pod) === "archiver") ?? nodes[0];
   const { runAsUser, runAsGroup, fsGroup } = model?.spec.securityContext ?? {};
   const omitsUserIds = ![runAsUser, runAsGroup, fsGroup].includes(USER);
-  return { namespace: link.namespace, name: link.name, spec, image, clusterDomain: "", omitsUserIds };
+  const ranges = await link.kubectl.list<LimitRange>(["limitranges"]).catch((error: unknown) => {
+    if (codeOf(error) !== "Forbidden") throw error;
+    return [];
+  });
+  const limits = itemsOf(ranges);
+  return { namespace: link.namespace, name: link.name, spec, image, clusterDomain: "", omitsUserIds, limits };
 }
 
 /**

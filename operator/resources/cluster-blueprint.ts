@@ -8,6 +8,7 @@ import type { TlsMode } from "../api/v1alpha1/cluster/client-tls.ts";
 import type { PikaCluster } from "../api/v1alpha1/pika-cluster.ts";
 import type { Retention } from "../kube/child-writer.ts";
 import type { KubeObject, Resource } from "../kube/core/api-object.ts";
+import type { LimitItem } from "./limit-ranges.ts";
 
 export interface ClusterBlueprint {
   readonly namespace: string;
@@ -45,6 +46,8 @@ export interface ClusterBlueprint {
   readonly predatesMemoryLimit?: boolean;
   /** Whether a pod without `resources` in its template gets the requests of default-requests.ts. */
   readonly hasDefaultRequests?: boolean | undefined;
+  /** The entries of the namespace's LimitRanges, to which default requests are fitted. */
+  readonly limits?: readonly LimitItem[] | undefined;
   /** Whether pod specs omit the user and group ids, so that the platform can assign them. OpenShift requires this. */
   readonly omitsUserIds?: boolean | undefined;
   /** The engine that nodes convert their data to at startup. If undefined, each node keeps its engine. */

@@ -12,6 +12,7 @@ export const SERVICE_ACCOUNTS = builtIn("", "serviceaccounts", "ServiceAccount")
 export const PODS = builtIn("", "pods", "Pod");
 export const CLAIMS = builtIn("", "persistentvolumeclaims", "PersistentVolumeClaim");
 export const QUOTAS = builtIn("", "resourcequotas", "ResourceQuota");
+export const LIMIT_RANGES = builtIn("", "limitranges", "LimitRange");
 export const STATEFUL_SETS = builtIn("apps", "statefulsets", "StatefulSet");
 export const DEPLOYMENTS = builtIn("apps", "deployments", "Deployment");
 export const JOBS = builtIn("batch", "jobs", "Job");

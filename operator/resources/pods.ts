@@ -22,6 +22,7 @@ import {
 import type { ClusterBlueprint } from "./cluster-blueprint.ts";
 import { REQUESTS } from "./default-requests.ts";
 import { inheritedOf } from "./inherited-metadata.ts";
+import { fitMemoryBytes, fitRequests } from "./limit-ranges.ts";
 import { withMemory } from "./node-memory.ts";
 import { withEvictableVolumes } from "./platforms.ts";
 import { inputHash } from "./pod-inputs.ts";
@@ -83,14 +84,14 @@ export function podTemplate(blueprint: ClusterBlueprint, parts: PodParts & { rea
 /** The fields of a cluster that every pod template depends on. */
 export type PodPlace = Pick<
   ClusterBlueprint,
-  "namespace" | "name" | "spec" | "image" | "clusterDomain" | "omitsUserIds" | "hasDefaultRequests"
+  "namespace" | "name" | "spec" | "image" | "clusterDomain" | "omitsUserIds" | "hasDefaultRequests" | "limits"
 >;
 
 export function restrictedPod(
   blueprint: PodPlace,
   given: PodParts,
 ): { readonly metadata: Fields; readonly spec: Fields } {
-  const parts = blueprint.hasDefaultRequests ? withDefaultRequests(given) : given;
+  const parts = withDefaultResources(blueprint, given);
   const { role, template } = parts;
   const { name } = blueprint;
   const user = dropAbsent({
@@ -130,10 +131,14 @@ export function restrictedPod(
   };
 }
 
-function withDefaultRequests(parts: PodParts): PodParts {
-  const { role, template } = parts;
-  const requests = Object.keys(template?.resources ?? {}).length === 0 ? REQUESTS[role] : undefined;
-  return requests ? { ...parts, template: { ...template, resources: { requests } } } : parts;
+function withDefaultResources({ hasDefaultRequests, limits }: PodPlace, parts: PodParts): PodParts {
+  const { role, template, memoryBytes } = parts;
+  const requests = hasDefaultRequests && Object.keys(template?.resources ?? {}).length === 0 && REQUESTS[role];
+  return {
+    ...parts,
+    memoryBytes: memoryBytes && fitMemoryBytes(memoryBytes, limits),
+    ...(requests && { template: { ...template, resources: { requests: fitRequests(requests, limits) } } }),
+  };
 }
 
 /**

@@ -46,7 +46,7 @@ function partsOf(place: PodPlace, { tableName, replicaOf }: ReplicatorBlueprint)
   const source = sourceFlagsOf(replicaOf, { tableName, scratchDirectory: SCRATCH_FOLDER });
   return {
     role: "replicator",
-    template: withQuickReplacement(replicaOf.scratch ? template : withScratchRequest(template)),
+    template: withQuickReplacement(replicaOf.scratch ? template : withScratchRequest(template, place)),
     image: place.image,
     args: ["replicate", ...asArguments({ ...source, ...flags })],
     ...served,

@@ -168,7 +168,7 @@ function partsOf(place: PodPlace, blueprint: RestoreBlueprint, { login, args }: 
   }
   return {
     role: "restore",
-    template: withQuickReplacement(restore.scratch ? template : withScratchRequest(template)),
+    template: withQuickReplacement(restore.scratch ? template : withScratchRequest(template, place)),
     image: place.image,
     args: ["restore", target, ...args, ...asArguments(flags)],
     env: [],

@@ -6,10 +6,11 @@ import type { RestoreSpec } from "../api/v1alpha1/backup.ts";
 import { besideArchiver } from "./affinity.ts";
 import { backupTemplateOf } from "./archive-access.ts";
 import { nameOf } from "./child-names.ts";
+import { fitRequests } from "./limit-ranges.ts";
 import type { PodParts, PodPlace, UserTemplate } from "./pods.ts";
 
 export const SCRATCH_FOLDER = "/scratch";
-const DEFAULT_RESOURCES = { requests: { memory: "512Mi" } };
+const DEFAULT_REQUESTS = { memory: "512Mi" };
 const CREDENTIAL_VOLUMES = ["projected", "secret", "configMap", "csi"];
 const EPHEMERAL = "ephemeral-storage";
 /**
@@ -47,7 +48,7 @@ export function tableTemplateOf(
     serviceAccountName: nameOf(place.name, isOwnArchive ? "archiver" : "node"),
     ...inherited,
     ...(isOwnArchive && kept.length > 0 ? { volumes: kept, volumeMounts: keptMounts } : {}),
-    resources: DEFAULT_RESOURCES,
+    resources: { requests: fitRequests(DEFAULT_REQUESTS, place.limits) },
     affinity: sharesVolume ? besideArchiver(place.name) : undefined,
     ...own.podTemplate,
   };
@@ -62,9 +63,10 @@ export function findEphemeral(template: UserTemplate, kind: "requests" | "limits
  * Adds the default ephemeral-storage request, unless the user has set a request or a limit.
  * If the user sets only a limit, Kubernetes uses it as the request too.
  */
-export function withScratchRequest(template: UserTemplate): UserTemplate {
+export function withScratchRequest(template: UserTemplate, { limits }: PodPlace): UserTemplate {
   if (findEphemeral(template, "requests") ?? findEphemeral(template, "limits")) return template;
-  const requests = { ...(template?.resources?.requests as object | undefined), [EPHEMERAL]: DEFAULT_SCRATCH_REQUEST };
+  const scratch = fitRequests({ [EPHEMERAL]: DEFAULT_SCRATCH_REQUEST }, limits);
+  const requests = { ...(template?.resources?.requests as object | undefined), ...scratch };
   return { ...template, resources: { ...template?.resources, requests } };
 }
 

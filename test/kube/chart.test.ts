@@ -9,6 +9,7 @@ import { cpSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { get } from "node:https";
 import { dirname, join } from "node:path";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
+import { parseAllDocuments } from "yaml";
 import { KubeconfigCredentials } from "../../operator/kube/kubeconfig-credentials.ts";
 import { installManifest } from "../../packaging/chart.ts";
 import { CHART, hasHelm, helm, readObjects, valueFlags } from "../chart/helm.ts";
@@ -345,6 +346,28 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     expect(await isAllowed(ACCOUNT, "create coordination.k8s.io/leases", NAMESPACE)).toBe(true);
   });
 
+  test("a LimitRange with a minimum and a ratio admits the operator's pod and the pod of helm test", async () => {
+    const ranges = `/api/v1/namespaces/${NAMESPACE}/limitranges`;
+    const limits = [
+      { type: "Container", min: { cpu: "100m" }, default: { cpu: "1" }, maxLimitRequestRatio: { cpu: "4" } },
+    ];
+    await api.post(ranges, { apiVersion: "v1", kind: "LimitRange", metadata: { name: "team" }, spec: { limits } });
+    try {
+      install("pika-operator");
+      const { template } = (await api.get<Deployment>(`${PATHS.Deployment}/pika-operator`)).spec;
+      const pod = { apiVersion: "v1", kind: "Pod", metadata: { name: "operator" }, spec: template.spec };
+      const hooks = parseAllDocuments(run("get", "hooks", "pika-operator", "-n", NAMESPACE)).map((one) => one.toJS());
+      const pods = [pod, ...hooks.filter((hook) => hook?.kind === "Pod")];
+      expect(pods).toHaveLength(2);
+      for (const one of pods) {
+        const spec = { ...one.spec, serviceAccountName: "pika-operator" };
+        await api.post(`/api/v1/namespaces/${NAMESPACE}/pods?dryRun=All`, { ...one, spec });
+      }
+    } finally {
+      await api.delete(`${ranges}/team`);
+    }
+  });
+
   test("the operator has the permissions that it needs in all namespaces, and no others", async () => {
     install("pika-operator");
     const may: readonly (readonly [verb: string, what: string])[] = [
@@ -359,6 +382,7 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
       ["create", "pods"],
       ["create", "persistentvolumeclaims"],
       ["list", "resourcequotas"],
+      ["watch", "limitranges"],
       ["get", "namespaces"],
     ];
     for (const [verb, what] of may) {

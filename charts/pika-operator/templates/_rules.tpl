@@ -63,13 +63,18 @@ namespace's administrator may not be allowed to grant the right. */}}
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
   verbs: [get, list, watch, create, patch, delete]
-# Create and the quotas are used only for dry runs, to learn whether a claim's replacement would be refused.
+# Create is used only for dry runs, to learn whether a claim's replacement would be refused.
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
   verbs: [get, list, watch, create, patch, delete]
+# To learn whether the replacement of a pod or claim fits once the old one is gone.
 - apiGroups: [""]
   resources: [resourcequotas]
   verbs: [list]
+# The default requests of pods are fitted to them.
+- apiGroups: [""]
+  resources: [limitranges]
+  verbs: [list, watch]
 # Create is used only for dry runs, to learn whether a quota or policy would refuse a pod's replacement. The permission
 # to create StatefulSets already allows creating any pod. Patch puts spec.inheritedMetadata on running pods.
 - apiGroups: [""]

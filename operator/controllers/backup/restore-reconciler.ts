@@ -13,6 +13,7 @@ import { secretNames } from "../../resources/child-names.ts";
 import { inheritedOf } from "../../resources/inherited-metadata.ts";
 import { JOBS } from "../../resources/kinds.ts";
 import { chooseTargetTls, restoreJob, restoreJobName, type TargetTls } from "../../resources/restore-job.ts";
+import { limitsOf } from "../caches.ts";
 import { CONFLICT_RETRY_MS, refusalOf } from "../child-applier.ts";
 import { SUSPENDED } from "../core/conditions.ts";
 import { blockOnOldCluster, isTooOld } from "../core/old-version.ts";
@@ -112,6 +113,7 @@ class RestoreReconciler {
       image,
       clusterDomain,
       omitsUserIds,
+      limits: limitsOf(caches, this.#namespace),
     };
     const table = {
       objectName: live.metadata.name ?? "",

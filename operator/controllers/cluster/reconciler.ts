@@ -42,7 +42,7 @@ import { drainNodes, sendDesiredState } from "./steps/managers.ts";
 import { observeAndPlan } from "./steps/observe-and-plan.ts";
 import { pruneChildren, pruneClientCertificate } from "./steps/prune-children.ts";
 import { replaceVolumes } from "./steps/replace-volumes.ts";
-import { checkRestart, restartPods, retryStatefulSets, unlabelPods } from "./steps/restarts.ts";
+import { checkRestart, limitBatch, restartPods, retryStatefulSets, unlabelPods } from "./steps/restarts.ts";
 import { suspendOldVersion } from "./steps/suspend-old-version.ts";
 import { updatePasswordSecrets } from "./steps/update-passwords.ts";
 import { updateRevisions } from "./steps/update-revisions.ts";
@@ -72,7 +72,7 @@ const STEPS: Step<ClusterContext>[] = [
     reportErrors([
       // Check that the next pod may restart before `applyChildren` switches its StatefulSet to the new revision.
       checkRestart,
-      when(isLeading, [handOverSlots, removeOldBudgetLimits]),
+      when(isLeading, [limitBatch, handOverSlots, removeOldBudgetLimits]),
       applyChildren,
       when(isGone, [stop]),
       when(hasBlueprint, [pruneChildren]),

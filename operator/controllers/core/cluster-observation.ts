@@ -22,6 +22,7 @@ import type { tableStatus } from "../../api/v1alpha1/table/status.ts";
 import type { KubeObject, Wire } from "../../kube/core/api-object.ts";
 import type { Condition } from "../../kube/core/status-change.ts";
 import type { Secret } from "../../kube/secret-reader.ts";
+import type { LimitItem } from "../../resources/limit-ranges.ts";
 import type { CertificateObservation } from "../tls/core/certificate-facts.ts";
 import type { ClientTlsObservation, Issuance } from "../tls/core/client-certificate-facts.ts";
 import type { Blocker } from "./task.ts";
@@ -206,6 +207,10 @@ export interface ClusterObservation {
   readonly uncertifiedHosts?: readonly string[] | undefined;
   /** Why a StatefulSet cannot create a missing pod or its claim, by the name of the StatefulSet. */
   readonly refusals?: ReadonlyMap<string, string>;
+  /** The names of the StatefulSets that have lacked a pod for a while, with or without a known cause. */
+  readonly shortSets?: ReadonlySet<string>;
+  /** The entries of the namespace's LimitRanges. */
+  readonly limits?: readonly LimitItem[];
   /** Milliseconds since 1970. */
   readonly nowMs: number;
 }

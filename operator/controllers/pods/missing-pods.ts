@@ -45,6 +45,11 @@ export class MissingPods {
     return this.#gaps.size > 0;
   }
 
+  /** The names of the StatefulSets that have lacked a pod for `MISSING_MS`, as of the last `explain`. */
+  get shortSets(): ReadonlySet<string> {
+    return new Set(this.#listOverdue().flatMap(([, { set, hasPod }]) => (hasPod ? [] : (set.metadata.name ?? ""))));
+  }
+
   /** Returns what blocks each StatefulSet that has lacked a pod for `MISSING_MS`, by the StatefulSet's name. */
   async explain(seen: Seen, call: ClientCall): Promise<ReadonlyMap<string, string>> {
     const nowMs = this.#clock.monotonicMs();
@@ -116,5 +121,6 @@ async function findBlocker({ set, hasPod }: Gap, name: string, call: ClientCall)
     if (refusal && !refusal.isRightMissing) return refusal.message;
   }
   // A pending pod is not created again. Its dry run would count it twice against a ResourceQuota.
-  return hasPod ? undefined : await findRefusal({ set, name }, call);
+  const refusal = hasPod ? undefined : await findRefusal({ set, name }, call);
+  return refusal?.isRightMissing ? undefined : refusal?.message;
 }

@@ -1,31 +1,68 @@
-/**
- * Finds out why Kubernetes refuses a StatefulSet's pod, by a dry run.
- * If the operator lacks the permission to create pods, it carries on without this diagnosis.
- */
+/** Finds out whether and why Kubernetes would refuse the pods of a StatefulSet's newest template. */
 
 import type { KubeObject } from "../../kube/core/api-object.ts";
-import { PODS } from "../../resources/kinds.ts";
+import { LIMIT_RANGES, PODS, QUOTAS } from "../../resources/kinds.ts";
+import { itemsOf, type LimitRange } from "../../resources/limit-ranges.ts";
 import type { StatefulSet } from "../core/cluster-observation.ts";
-import { type ClientCall, isQuotaExceeded, tryCreation } from "../dry-run.ts";
-import { fitsOnceGone, trialPod } from "./core/trial-pod.ts";
-
-type WholePod = KubeObject & { readonly spec: Parameters<typeof fitsOnceGone>[1] };
+import { countFitting, type Quota, type Replacement } from "../core/quotas.ts";
+import { type ClientCall, listAll, type Refusal, tryCreation, tryReplacement } from "../dry-run.ts";
+import { isRightMissing } from "../forbidden.ts";
+import { chargeOfPod, predictAdmission, type WholePod } from "./core/pod-charge.ts";
+import { trialPod } from "./core/trial-pod.ts";
 
 /**
- * Tests with a dry run whether Kubernetes would admit a pod from the StatefulSet's newest template.
- * Returns the error message if it would not. Returns undefined if it would, or if RBAC forbids the dry run.
- * @param leaving the old pod that the new one will replace, if any. Its share of a ResourceQuota is treated as free.
+ * Tests with a dry run whether Kubernetes would admit the pod. Returns the refusal if it would not, or if RBAC forbids the test.
+ * @param leaving the old pod that the new one will replace, if any. Its share of the quotas is treated as free.
  */
-export async function findRefusal(
+export function findRefusal(
   { set, name, leaving }: { readonly set: StatefulSet; readonly name: string; readonly leaving?: KubeObject },
   call: ClientCall,
-): Promise<string | undefined> {
-  const refusal = await tryCreation(PODS, trialPod(set, name), call);
-  if (refusal === undefined || refusal.isRightMissing) return undefined;
-  if (leaving && isQuotaExceeded(refusal)) {
-    const { namespace = "", name: old = "" } = leaving.metadata;
-    const pod = await call.client.get<WholePod>(PODS, { namespace, name: old }, { signal: call.signal });
-    if (pod && fitsOnceGone(refusal.message, pod.spec)) return undefined;
+): Promise<Refusal | undefined> {
+  const object = trialPod(set, name);
+  if (!leaving) return tryCreation(PODS, object, call);
+  return tryReplacement({ resource: PODS, object, predict: () => predictReplacement(set, leaving, call) }, call);
+}
+
+/**
+ * Returns how many of the pods the quotas let the StatefulSet replace at once. Returns 0 if that cannot be determined.
+ * A dry run shows only that one new pod fits.
+ */
+export async function countReplaceable(
+  set: StatefulSet,
+  pods: readonly [KubeObject, ...KubeObject[]],
+  call: ClientCall,
+): Promise<number> {
+  const { namespace = "" } = set.metadata;
+  try {
+    const quotas = await Array.fromAsync(listAll<Quota>(QUOTAS, namespace, call));
+    if (quotas.length === 0) return pods.length;
+    const first = await predictReplacement(set, pods[0], call);
+    const labelSelector = Object.entries(set.spec?.selector.matchLabels ?? {})
+      .map((pair) => pair.join("="))
+      .join(",");
+    const { items } = await call.client.listPage(PODS, {
+      namespace,
+      parameters: { labelSelector },
+      signal: call.signal,
+    });
+    const names = new Set(pods.map(({ metadata }) => metadata.name));
+    const charges = (items as readonly WholePod[]).filter(({ metadata }) => names.has(metadata.name)).map(chargeOfPod);
+    return first ? countFitting(quotas, first.added, charges) : 0;
+  } catch (error) {
+    if (!isRightMissing(error)) throw error;
+    return 0;
   }
-  return refusal.message;
+}
+
+async function predictReplacement(
+  set: StatefulSet,
+  leaving: KubeObject,
+  call: ClientCall,
+): Promise<Replacement | undefined> {
+  const { namespace = "", name = "" } = leaving.metadata;
+  const old = await call.client.get<WholePod>(PODS, { namespace, name }, { signal: call.signal });
+  const ranges = await Array.fromAsync(listAll<LimitRange>(LIMIT_RANGES, namespace, call));
+  const wanted = set.spec?.template.spec;
+  const spec = old && wanted && predictAdmission(wanted, old, itemsOf(ranges));
+  return spec && { added: chargeOfPod({ spec }), freed: chargeOfPod(old) };
 }

@@ -21,7 +21,7 @@ import { isTransient } from "../manager-poller.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import { recordRestart, restartBatch } from "./batch-restarter.ts";
 import type { PodRestart } from "./core/plan-update.ts";
-import { findRefusal } from "./pod-refusals.ts";
+import { countReplaceable, findRefusal } from "./pod-refusals.ts";
 import type { RestartCall } from "./restart-call.ts";
 
 /**
@@ -54,11 +54,23 @@ async function foreseeRefusal(
   const { name = "" } = pod.metadata;
   const refusal = await findRefusal({ set, name, leaving: pod }, { client: runtime.client, signal });
   if (refusal === undefined) return undefined;
+  const [reason, cause] = refusal.isRightMissing
+    ? (["Forbidden", "the operator cannot test"] as const)
+    : (["PodsRefused", "Kubernetes would refuse"] as const);
   return retry(
-    "PodsRefused",
-    `${name} is not restarted, because Kubernetes would refuse its replacement: ${refusal}`,
+    reason,
+    `${name} is not restarted, because ${cause} its replacement: ${refusal.message}`,
     REFUSED_RETRY_MS,
   );
+}
+
+/** Returns the restart with its batch reduced to the number of new pods for which the quotas have room. */
+export async function fitBatch(step: PodRestart, { runtime, signal }: RestartCall): Promise<PodRestart> {
+  const { batch, ...alone } = step;
+  if (!batch || !step.set) return step;
+  const count = await countReplaceable(step.set, [step.pod, ...batch.candidates], { client: runtime.client, signal });
+  if (count > batch.candidates.length || count >= batch.maxUnavailable) return step;
+  return count > 1 ? { ...step, batch: { ...batch, maxUnavailable: count } } : alone;
 }
 
 /** Evicts the pod, and then the rest of its batch. Returns the blocker, if one prevents the eviction. */

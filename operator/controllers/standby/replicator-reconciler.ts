@@ -21,6 +21,7 @@ import { CLAIMS, DEPLOYMENTS } from "../../resources/kinds.ts";
 import { replicatorDeployment, replicatorName } from "../../resources/replicator.ts";
 import { hashArchiveSecrets } from "../backup/archive-secrets.ts";
 import { type Deployment, diagnoseDeployment } from "../backup/core/backup-status.ts";
+import { limitsOf } from "../caches.ts";
 import { refusalOf } from "../child-applier.ts";
 import type { Pod } from "../core/cluster-observation.ts";
 import { SUSPENDED, type Why } from "../core/conditions.ts";
@@ -136,12 +137,13 @@ class ReplicatorReconciler {
     variables: NonNullable<ArchiveAccess["proxyVariables"]> = [],
   ): Promise<Why | undefined> {
     const { live, spec, cluster, clusterDomain } = this.#observation;
-    const { runtime, omitsUserIds } = this.#deps;
+    const { runtime, caches, omitsUserIds } = this.#deps;
     const ofCluster = specInForce(cluster);
     const image = ofCluster?.image || cluster?.status?.images?.pika;
     if (!ofCluster || !image) return undefined;
     const name = spec.clusterRef.name;
-    const place = { namespace: this.#namespace, name, spec: ofCluster, image, clusterDomain, omitsUserIds };
+    const limits = limitsOf(caches, this.#namespace);
+    const place = { namespace: this.#namespace, name, spec: ofCluster, image, clusterDomain, omitsUserIds, limits };
     const wanted = replicatorDeployment(place, {
       ...access,
       // Add the proxy variables only if the cluster has no spec.backup.

@@ -4,14 +4,12 @@
  */
 
 import type { V1PodSpec } from "@kubernetes/client-node";
-import type { KubeObject, Resource, Wire } from "../../kube/core/api-object.ts";
-import { CLAIMS, PODS, QUOTAS } from "../../resources/kinds.ts";
+import type { KubeObject, Wire } from "../../kube/core/api-object.ts";
+import { CLAIMS, PODS } from "../../resources/kinds.ts";
 import type { Claim, StatefulSet } from "../core/cluster-observation.ts";
-import { type ClientCall, isQuotaExceeded, type Refusal, tryCreation } from "../dry-run.ts";
-import { isRightMissing } from "../forbidden.ts";
-import { findExceededQuota, type Quota, trialClaim } from "./core/trial-claim.ts";
+import { type ClientCall, listAll, type Refusal, tryCreation, tryReplacement } from "../dry-run.ts";
+import { predictReplacement, trialClaim } from "./core/trial-claim.ts";
 
-const PAGE_OBJECTS = "250";
 /** Kubernetes removes this finalizer once no scheduled pod names the claim. A pod that has completed counts too. */
 const IN_USE = "kubernetes.io/pvc-protection";
 /** These finalizers stay until a snapshot or a clone of the volume is finished. */
@@ -58,18 +56,12 @@ export async function findClaimRefusal(
   { set, pod, leaving }: { readonly set: StatefulSet; readonly pod: string; readonly leaving?: Claim | undefined },
   call: ClientCall,
 ): Promise<Refusal | undefined> {
-  const wanted = trialClaim(set, pod);
-  const refusal = await tryCreation(CLAIMS, wanted, call);
-  if (!refusal || !leaving || !isQuotaExceeded(refusal)) return refusal;
-  // A refusal names only one quota. Freeing the old claim may satisfy that one, and not the next.
-  try {
-    const quotas = await Array.fromAsync(listAll<Quota>(QUOTAS, set.metadata.namespace ?? "", call));
-    const message = findExceededQuota(quotas, wanted, leaving);
-    return message === undefined ? undefined : { message, isRightMissing: false };
-  } catch (error) {
-    if (!isRightMissing(error)) throw error;
-    return { message: `${refusal.message}, and the operator may not list resourcequotas`, isRightMissing: true };
-  }
+  const object = trialClaim(set, pod);
+  if (!leaving) return await tryCreation(CLAIMS, object, call);
+  return await tryReplacement(
+    { resource: CLAIMS, object, predict: async () => predictReplacement(object, leaving) },
+    call,
+  );
 }
 
 export interface Recreation {
@@ -90,14 +82,4 @@ export async function findRecreationBlocker(
   if (!refusal) return undefined;
   const cause = refusal.isRightMissing ? "the operator cannot test" : "Kubernetes would refuse";
   return { ...refusal, message: `${cause} its new claim: ${refusal.message}` };
-}
-
-async function* listAll<T>(resource: Resource, namespace: string, { client, signal }: ClientCall): AsyncGenerator<T> {
-  let token = "";
-  do {
-    const parameters = { limit: PAGE_OBJECTS, ...(token && { continue: token }) };
-    const page = await client.listPage(resource, { namespace, parameters, signal });
-    yield* page.items as readonly T[];
-    token = page.continueToken;
-  } while (token);
 }

@@ -142,7 +142,7 @@ export class VolumeReplacer {
     const blocker = await findRecreationBlocker({ set, pod: name, claim }, call);
     if (blocker && !blocker.isRightMissing) return blocker.message;
     const refusal = set && (await findRefusal({ set, name, leaving: pod }, call));
-    return refusal && `Kubernetes would refuse its new pod: ${refusal}`;
+    return refusal && !refusal.isRightMissing ? `Kubernetes would refuse its new pod: ${refusal.message}` : undefined;
   }
 
   /**

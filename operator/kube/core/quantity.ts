@@ -22,7 +22,7 @@ export function nanosOf(text: string): bigint | undefined {
   return sign === "-" ? -nanos : nanos;
 }
 
-function divideUp(value: bigint, by: bigint): bigint {
+export function divideUp(value: bigint, by: bigint): bigint {
   return (value + by - 1n) / by;
 }
 

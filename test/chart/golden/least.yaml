@@ -104,7 +104,7 @@ spec:
             limits:
               memory: 512Mi
             requests:
-              cpu: 50m
+              cpu: 100m
               memory: 192Mi
           securityContext:
             allowPrivilegeEscalation: false
@@ -198,9 +198,10 @@ spec:
         periodSeconds: 30
         timeoutSeconds: 30
         failureThreshold: 1000000
+      # Requests equal limits, which satisfies any ratio of a LimitRange.
       resources:
-        requests: {cpu: 10m, memory: 64Mi}
-        limits: {memory: 128Mi}
+        requests: {cpu: 250m, memory: 128Mi}
+        limits: {cpu: 250m, memory: 128Mi}
       securityContext:
         allowPrivilegeEscalation: false
         capabilities:

@@ -155,13 +155,18 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
-  # Create and the quotas are used only for dry runs, to learn whether a claim's replacement would be refused.
+  # Create is used only for dry runs, to learn whether a claim's replacement would be refused.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [get, list, watch, create, patch, delete]
+  # To learn whether the replacement of a pod or claim fits once the old one is gone.
   - apiGroups: [""]
     resources: [resourcequotas]
     verbs: [list]
+  # The default requests of pods are fitted to them.
+  - apiGroups: [""]
+    resources: [limitranges]
+    verbs: [list, watch]
   # Create is used only for dry runs, to learn whether a quota or policy would refuse a pod's replacement. The permission
   # to create StatefulSets already allows creating any pod. Patch puts spec.inheritedMetadata on running pods.
   - apiGroups: [""]
@@ -229,13 +234,18 @@ rules:
   - apiGroups: [networking.k8s.io]
     resources: [networkpolicies]
     verbs: [get, list, watch, create, patch, delete]
-  # Create and the quotas are used only for dry runs, to learn whether a claim's replacement would be refused.
+  # Create is used only for dry runs, to learn whether a claim's replacement would be refused.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]
     verbs: [get, list, watch, create, patch, delete]
+  # To learn whether the replacement of a pod or claim fits once the old one is gone.
   - apiGroups: [""]
     resources: [resourcequotas]
     verbs: [list]
+  # The default requests of pods are fitted to them.
+  - apiGroups: [""]
+    resources: [limitranges]
+    verbs: [list, watch]
   # Create is used only for dry runs, to learn whether a quota or policy would refuse a pod's replacement. The permission
   # to create StatefulSets already allows creating any pod. Patch puts spec.inheritedMetadata on running pods.
   - apiGroups: [""]
@@ -464,7 +474,7 @@ spec:
             limits:
               memory: 512Mi
             requests:
-              cpu: 50m
+              cpu: 100m
               memory: 192Mi
           securityContext:
             allowPrivilegeEscalation: false
@@ -558,9 +568,10 @@ spec:
         periodSeconds: 30
         timeoutSeconds: 30
         failureThreshold: 1000000
+      # Requests equal limits, which satisfies any ratio of a LimitRange.
       resources:
-        requests: {cpu: 10m, memory: 64Mi}
-        limits: {memory: 128Mi}
+        requests: {cpu: 250m, memory: 128Mi}
+        limits: {cpu: 250m, memory: 128Mi}
       securityContext:
         allowPrivilegeEscalation: false
         capabilities:

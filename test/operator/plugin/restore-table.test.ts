@@ -52,6 +52,7 @@ class World {
   readonly cluster = structuredClone(EXAMPLE.find(({ kind }) => kind === "PikaCluster"));
   readonly table = structuredClone(EXAMPLE.find(({ metadata }) => metadata.name === "orders"));
   readonly calls: string[] = [];
+  limits: object[] = [];
   ownPods = [ownPod("node"), ownPod("archiver")];
   pod: object | undefined = podIn({ terminated: { exitCode: 0 } });
   log = "";
@@ -142,6 +143,7 @@ class World {
       return { stdout: { data: { "ca.crt": btoa(SERVED.ca), "tls.crt": btoa(SERVED.cert) } } };
     if (call.includes("jobs.batch"))
       return this.isDeleted ? { error: "Error from server (NotFound): no" } : { stdout: {} };
+    if (call.includes("limitranges")) return { stdout: { items: [{ spec: { limits: this.limits } }] } };
     if (call.includes("job-name")) return { stdout: { items: this.pod ? [this.pod] : [] } };
     if (call.includes("events")) return { stdout: { items: [{ message: "exceeded quota" }] } };
     return {
@@ -151,6 +153,14 @@ class World {
 }
 
 const secretsOf = ({ podSpec }: World) => podSpec.volumes.flatMap(({ secret }) => secret?.secretName ?? []);
+
+test("the Job's default requests are fitted to the namespace's LimitRanges", async () => {
+  const world = new World();
+  world.limits = [{ type: "Container", default: { memory: "4Gi" }, maxLimitRequestRatio: { memory: "4" } }];
+  world.pod = podIn({ terminated: { exitCode: 0 } });
+  await world.run("restore", "orders");
+  expect(world.podSpec.containers).toMatchObject([{ resources: { requests: { memory: String(2 ** 30) } } }]);
+});
 
 test("the Job gets the archive, the login and TLS from the cluster, a fixed moment, and the patterns as they are", async () => {
   const world = new World();

@@ -61,9 +61,10 @@ spec:
         periodSeconds: 30
         timeoutSeconds: 30
       {{- end }}
+      # Requests equal limits, which satisfies any ratio of a LimitRange.
       resources:
-        requests: {cpu: 10m, memory: 64Mi}
-        limits: {memory: 128Mi}
+        requests: {cpu: 250m, memory: 128Mi}
+        limits: {cpu: 250m, memory: 128Mi}
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true

@@ -102,8 +102,13 @@ export function judgeRestore(reported: RestoreStatus | undefined, facts: JobFact
     const why = last.status?.message ?? findDisruption(last)?.message ?? "it was deleted";
     return running(`Job ${name} is replacing its pod ${last.metadata.name}, and the restore then resumes: ${why}`);
   }
-  if (own.length === 0 && !progress && nowMs - createdMsOf(job) > MISSING_MS)
+  if (own.length === 0 && !progress && nowMs - createdMsOf(job) > MISSING_MS) {
+    // A Job that has had a pod is normally just replacing it.
+    const { active, failed, terminating } = job.status ?? {};
+    if (active || failed || terminating)
+      return running(`Job ${name} is replacing its pod: if this lasts, read kubectl describe job ${name}`);
     return retry("PodsRefused", `Job ${name} has no pod: kubectl describe job ${name} says why`, PROGRESS_POLL_MS);
+  }
   if (progress?.timeMs === undefined || progress.problem) return running(`Job ${name} is starting`);
   return running(`restoring the moment ${new Date(progress.timeMs).toISOString()}; status.restore shows the progress`);
 }

@@ -351,6 +351,7 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
     nodeMemoryBytes: memoryOf(observation, settings),
     predatesMemoryLimit: predatesMemoryLimit(observation),
     hasDefaultRequests: hasDefaultRequests(observation),
+    limits: observation.limits,
     omitsUserIds: settings.omitsUserIds,
     engine: chooseEngine(observation, version),
     nodeFlags: startFlagsOf(spec.nodes.config, settings.nodeOptions),

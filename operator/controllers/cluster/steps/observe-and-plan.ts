@@ -2,6 +2,7 @@
 
 import { randomHex, sha256 } from "../../../../node/base/auth/mac.ts";
 import { PASSWORD_SIZE_BYTES } from "../../../resources/configuration.ts";
+import { limitsOf } from "../../caches.ts";
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
 import { findForbidden, forbiddenOrThrow } from "../../forbidden.ts";
 import { withSavedSets } from "../../replacement/core/claim-templates.ts";
@@ -29,7 +30,8 @@ export async function observeAndPlan(context: ClusterContext): Promise<StepResul
 
   const seen = await observe(context, settled);
   const refusals = await memory.missingPods.explain(seen, { client: runtime.client, signal });
-  const observation = withSavedSets({ ...seen, refusals });
+  const limits = limitsOf(context.caches, seen.live.metadata.namespace ?? "");
+  const observation = withSavedSets({ ...seen, refusals, shortSets: memory.missingPods.shortSets, limits });
   const fresh = {
     clusterId: randomHex(16),
     clusterSecret: btoa(randomHex(SECRET_SIZE_BYTES)),

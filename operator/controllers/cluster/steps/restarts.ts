@@ -6,7 +6,7 @@ import { STATEFUL_SETS } from "../../../resources/kinds.ts";
 import { BLOCKED_RETRY_MS } from "../../core/task.ts";
 import { setRestartingLabel } from "../../pods/batch-restarter.ts";
 import { setsOf } from "../../pods/core/node-sets.ts";
-import { findRestartBlocker, restartPod } from "../../pods/pod-restarter.ts";
+import { findRestartBlocker, fitBatch, restartPod } from "../../pods/pod-restarter.ts";
 import type { RestartCall } from "../../pods/restart-call.ts";
 import type { StepResult } from "../../step-runner.ts";
 import { connectManagers, type PlannedCluster } from "../context.ts";
@@ -18,6 +18,14 @@ export async function checkRestart(context: PlannedCluster): Promise<StepResult>
   const candidate = context.plan.update?.turn;
   const restartBlocker = candidate && (await findRestartBlocker(candidate, restartCallOf(context)));
   if (restartBlocker) context.plan = planCluster({ ...context, restartBlocker });
+}
+
+/** Reduces the next batch of restarts to what the quotas admit, before its nodes hand over their slots. */
+export async function limitBatch(context: PlannedCluster): Promise<StepResult> {
+  const { update } = context.plan;
+  if (!update?.turn?.batch) return;
+  const turn = await fitBatch(update.turn, restartCallOf(context));
+  context.plan = { ...context.plan, update: { ...update, turn, ...(update.next && { next: turn }) } };
 }
 
 /**

@@ -56,7 +56,7 @@ async function relabelPods(
   // Once all pods have the newest revision's label, the StatefulSet recreates any deleted pod from the newest template.
   // So before changing the labels, check that Kubernetes would admit a pod from that template.
   const refusal = await findRefusal({ set, name: leaving.metadata.name ?? "", leaving }, { client, signal });
-  if (refusal !== undefined) return refusal;
+  if (refusal !== undefined) return refusal.message;
   for (const pod of pods) {
     const { namespace = "", name = "", uid } = pod.metadata;
     const annotations = { [CREATED_REVISION]: createdRevisionOf(pod) };

@@ -1,7 +1,7 @@
 /** Diagnoses why the pods of a role are not ready, from the status of the pods and their claims. Pure. */
 
 import { COMPONENT_LABEL, type Role } from "../../../resources/child-names.ts";
-import type { Claim, ClusterObservation, Pod, StatefulSet } from "../../core/cluster-observation.ts";
+import type { Claim, ClusterObservation, Pod } from "../../core/cluster-observation.ts";
 import type { ReadyReason } from "../../core/reasons/ready-reasons.ts";
 import { wasBound } from "../../volumes/core/unbound-claims.ts";
 import { STORAGE_FIELDS, type VolumeRole } from "../../volumes/core/volume-roles.ts";
@@ -43,7 +43,7 @@ export function diagnosePods(observation: ClusterObservation, role: Role): Diagn
   if (found) return found;
   const unreachable = unready.map((pod) => findUnreachable(pod, observation.nowMs)).find((one) => one !== undefined);
   if (unreachable) return unreachable;
-  return unbound === undefined ? missingPods(observation, role) : { reason: "WaitingForVolumes", message: unbound };
+  return unbound === undefined ? findBlockedSet(observation, role) : { reason: "WaitingForVolumes", message: unbound };
 }
 
 /** The scheduler's message for an unbound claim. It also appears if the claim's StorageClass does not exist. */
@@ -152,37 +152,8 @@ export const MISSING_MS = 10_000;
 export function findBlockedSet(observation: ClusterObservation, role: Role): Diagnosis | undefined {
   for (const set of setsOf(observation, role)) {
     const why = observation.refusals?.get(set.metadata.name ?? "");
-    if (why !== undefined) return describeBlocked(set, why);
+    if (why === undefined) continue;
+    return { reason: "PodsRefused", message: `StatefulSet ${set.metadata.name} cannot create its pods: ${why}` };
   }
   return undefined;
-}
-
-/** Reports a StatefulSet that has been missing a pod for a while. Typically a quota or Pod Security refuses the pod. */
-function missingPods(observation: ClusterObservation, role: Role): Diagnosis | undefined {
-  const short = setsOf(observation, role).find((set) => isRefused(observation, set));
-  const guess = short && describeBlocked(short, `kubectl describe statefulset ${short.metadata.name} says why`);
-  return findBlockedSet(observation, role) ?? guess;
-}
-
-function describeBlocked({ metadata }: StatefulSet, why: string): Diagnosis {
-  return { reason: "PodsRefused", message: `StatefulSet ${metadata.name} cannot create its pods: ${why}` };
-}
-
-export function isRefused(observation: ClusterObservation, set: StatefulSet): boolean {
-  const { live, nowMs } = observation;
-  const find = (wanted: string) => live.status?.conditions?.find(({ type }) => type === wanted);
-  // Assume that the pod has been missing since `Ready` last changed. Unlike the time of `Reconciling`, that time is not reset by
-  // a spec edit. So an edit that makes Kubernetes admit the pod is rolled out without another wait.
-  const isWaiting = find("Reconciling") !== undefined || find("Stalled") !== undefined;
-  const sinceMs = isWaiting ? Date.parse(find("Ready")?.lastTransitionTime ?? "") : Number.NaN;
-  return nowMs - sinceMs >= MISSING_MS && isShort(observation, set);
-}
-
-/** Whether a StatefulSet lacks a pod unexpectedly. A gap is expected during a rolling restart, and while a pod is terminating. */
-function isShort({ pods, nowMs }: ClusterObservation, { metadata, spec, status }: StatefulSet): boolean {
-  if (status?.observedGeneration !== metadata.generation || spec?.updateStrategy?.type === "OnDelete") return false;
-  if (nowMs - Date.parse(metadata.creationTimestamp ?? "") < MISSING_MS) return false;
-  const there = pods.filter(({ metadata: pod }) => pod.ownerReferences?.some(({ uid }) => uid === metadata.uid));
-  const isEnding = there.some(({ metadata: pod }) => pod.deletionTimestamp !== undefined);
-  return !isEnding && there.length < (spec?.replicas ?? 0);
 }

@@ -13,7 +13,7 @@ import { type ClusterBlueprint, etcdIsManaged } from "../../../resources/cluster
 import { inputHash } from "../../../resources/pod-inputs.ts";
 import { type ClusterObservation, type Pod, type StatefulSet, weakSlots } from "../../core/cluster-observation.ts";
 import { type Blocker, COMPLETE, retry, type TaskResult, waitFor } from "../../core/task.ts";
-import { diagnosePod, isRefused } from "./diagnose-pods.ts";
+import { diagnosePod } from "./diagnose-pods.ts";
 import { claimNameOf, memberNamed } from "./node-places.ts";
 import { awaitsRestart, createdRevisionOf, isReady, podsOf, setsOf } from "./node-sets.ts";
 import { type BatchPlan, planBatch } from "./plan-batch.ts";
@@ -199,13 +199,18 @@ function findStaleEmpty(
  * and that have a newer template which may fix this.
  */
 function findRefused(observation: ClusterObservation, blueprint: ClusterBlueprint, roles: readonly Role[]): string[] {
+  // `refusals` come from dry runs of the newest template. If that is refused too, the old revision is no worse.
+  const isStuckOnOldRevision = (set: StatefulSet): boolean =>
+    observation.shortSets?.has(nameOfSet(set)) === true &&
+    !observation.refusals?.has(nameOfSet(set)) &&
+    set.status?.observedGeneration === set.metadata.generation;
   return roles.flatMap((role) => {
     const hash = inputHash(blueprint, role);
     const isDoubtful = podsOf(observation, role).some(
       (pod) => hashOf(pod) === hash && diagnosePod(pod) && !isReady(pod),
     );
     if (isDoubtful) return [];
-    const refused = setsOf(observation, role).filter((set) => isRefused(observation, set));
+    const refused = setsOf(observation, role).filter(isStuckOnOldRevision);
     return refused.filter(({ status }) => status?.currentRevision !== status?.updateRevision).map(nameOfSet);
   });
 }

@@ -139,19 +139,20 @@ test.each([
   },
 );
 
-test("a pod is not evicted if a ResourceQuota would reject its replacement", async () => {
+test.each([
+  ["a ResourceQuota would reject its replacement", "exceeded quota: team, requested: limits.memory=9Gi", "PodsRefused"],
+  ["the operator may not test its replacement", 'User "o" cannot create resource "pods"', "Forbidden"],
+])("a pod is not evicted if %s", async (_, words, reason) => {
   const { call, evicted } = open({ isSafe: true, allowInterruption: true });
-  const words =
-    "exceeded quota: team, requested: limits.memory=9Gi, used: limits.memory=1Gi, limited: limits.memory=4Gi";
   const create = async () => {
     throw new ApiError(words, { status: 403, reason: "Forbidden" });
   };
   const get = async () => ({ ...pod, spec: { containers: [] } });
-  const client = { ...call.runtime.client, create, get };
+  const client = { ...call.runtime.client, create, get, listPage: async () => ({ items: [] }) };
   const set = { metadata: { namespace: "team", name: "demo-nodes" } };
   const asking = { ...call, runtime: { ...call.runtime, client } } as unknown as RestartCall;
   const held = await findRestartBlocker({ pod, role: "node", isBroken: false, set }, asking);
-  expect(held).toMatchObject({ reason: "PodsRefused", message: expect.stringContaining(words) });
+  expect(held).toMatchObject({ reason, message: expect.stringContaining(words) });
   expect(evicted).toEqual([]);
 });
 

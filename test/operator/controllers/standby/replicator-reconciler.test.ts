@@ -77,6 +77,7 @@ class Reconciles {
       },
     };
     const caches = {
+      limitRanges: { byIndex: () => [] },
       children: new Map([["deployments", Object.assign(new ObjectStore(), { get: () => this.deployment })]]),
       pods: { byIndex: () => (this.isRunning ? [pod] : []) },
       secrets: { read: async () => undefined },

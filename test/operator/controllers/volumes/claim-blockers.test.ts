@@ -55,6 +55,12 @@ test.each<[string, Scene, RegExp]>([
     { refusal: QUOTA, resourcequotas: [TOTAL, OF_CLASS] },
     /exceeded quota: fast/,
   ],
+  ...(["NotIn", "In"] as const).map((operator): [string, Scene, RegExp] => {
+    const matchExpressions = [{ scopeName: "VolumeAttributesClass", operator, values: ["gold"] }];
+    const scoped = { ...OF_CLASS, spec: { scopeSelector: { matchExpressions } } };
+    const scene = { refusal: QUOTA, resourcequotas: [TOTAL, scoped] };
+    return [`a second quota with the scope ${operator}`, scene, operator === "In" ? /^$/ : /exceeded quota: fast/];
+  }),
 ])("the check before a claim's deletion, with %s", async (_, scene, expected) => {
   const client = {
     async create() {

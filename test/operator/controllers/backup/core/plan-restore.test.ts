@@ -184,6 +184,8 @@ test("after a restore pod fails, RestoreFailed is shown until the restore report
   expect(judge({}, { progress: problem, reportedMs: NOW_MS - 90_000 })).toBe("Retry Restoring: Job j is starting");
   expect(judge({ state: { waiting: { reason: "ErrImagePull" } } })).toMatch(/^Retry ImagePullFailed/);
   expect(judge(undefined)).toMatch(/^Retry PodsRefused/);
+  const afterEviction = { job: { ...jobOf(), status: { failed: 1 } }, pods: [] };
+  expect(judgeRestore({ state: "restoring" }, afterEviction, NOW_MS).reason).toBe("Restoring");
 });
 
 test("the restore status follows the progress reports, and survives a change of the leading manager", () => {

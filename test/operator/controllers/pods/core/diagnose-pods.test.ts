@@ -20,29 +20,16 @@ interface Scene {
   readonly pods: readonly Pod[];
   /** Names of volumes that are not bound. */
   readonly pending?: readonly string[];
-  /** The time since which the cluster has not been Ready. An empty string means that it is Ready. */
-  readonly since?: string;
-  /** The time since which the cluster has been reconciling its current spec. */
-  readonly edited?: string;
-  readonly strategy?: string;
-  readonly seen?: number;
-  readonly made?: string;
+  readonly refusal?: string;
 }
 
-function diagnose({
-  pods,
-  pending = [],
-  since = OLD,
-  edited = since,
-  strategy = "RollingUpdate",
-  seen = 2,
-  made = OLD,
-}: Scene) {
+/** The cluster has not been Ready for a long time. */
+function diagnose({ pods, pending = [], refusal }: Scene) {
   const observation = observe();
   const set = {
-    metadata: { name: "demo-nodes", uid: UID, generation: 2, labels, creationTimestamp: made },
-    spec: { replicas: 3, updateStrategy: { type: strategy } },
-    status: { observedGeneration: seen },
+    metadata: { name: "demo-nodes", uid: UID, generation: 2, labels, creationTimestamp: OLD },
+    spec: { replicas: 3, updateStrategy: { type: "RollingUpdate" } },
+    status: { observedGeneration: 2 },
   } as unknown as StatefulSet;
   const claims = pending.map((name) => ({ metadata: { name, labels }, status: { phase: "Pending" } }));
   const is = (type: string, status: string, lastTransitionTime: string) => ({
@@ -52,44 +39,34 @@ function diagnose({
     message: "",
     lastTransitionTime,
   });
-  const conditions =
-    since === "" ? [is("Ready", "True", OLD)] : [is("Ready", "False", since), is("Reconciling", "True", edited)];
+  const conditions = [is("Ready", "False", OLD), is("Reconciling", "True", OLD)];
+  const refusals = new Map(refusal === undefined ? [] : [["demo-nodes", refusal]]);
   const live = { ...observation.live, status: { ...observation.live.status, conditions } };
-  return diagnosePods({ ...observation, live: live as LiveCluster, sets: [set], pods, claims, nowMs: NOW_MS }, "node")
-    ?.reason;
+  return diagnosePods(
+    { ...observation, live: live as LiveCluster, sets: [set], pods, claims, refusals, nowMs: NOW_MS },
+    "node",
+  )?.reason;
 }
 
 describe("missing pods", () => {
   const two = [pod("demo-nodes-0"), pod("demo-nodes-1")];
 
-  test("are reported as PodsRefused if some or all of them stay missing", () => {
-    expect(diagnose({ pods: [] })).toBe("PodsRefused");
-    expect(diagnose({ pods: two })).toBe("PodsRefused");
-    expect(diagnose({ pods: [...two, pod("demo-nodes-2")] })).toBeUndefined();
-  });
+  const refusal = "exceeded quota";
 
-  test("are reported as PodsRefused even right after an edit of the spec", () => {
-    expect(diagnose({ pods: two, edited: "2026-01-01T00:00:59Z" })).toBe("PodsRefused");
+  test("are reported as PodsRefused only if something was refused, however long the cluster has not been Ready", () => {
+    expect(diagnose({ pods: [], refusal })).toBe("PodsRefused");
+    expect(diagnose({ pods: two, refusal })).toBe("PodsRefused");
+    expect(diagnose({ pods: two })).toBeUndefined();
   });
 
   test("are reported as PodsRefused, not WaitingForVolumes, even if their claim is pending", () => {
-    expect(diagnose({ pods: two, pending: ["data-demo-nodes-2"] })).toBe("PodsRefused");
+    expect(diagnose({ pods: two, refusal, pending: ["data-demo-nodes-2"] })).toBe("PodsRefused");
     const waiting = pod("demo-nodes-2", { status: { phase: "Pending" } });
     expect(diagnose({ pods: [...two, waiting], pending: ["data-demo-nodes-2"] })).toBe("WaitingForVolumes");
   });
-
-  test("are not reported during a short grace period, during a rolling restart, or while another pod terminates", () => {
-    expect(diagnose({ pods: two, since: "2026-01-01T00:00:55Z" })).toBeUndefined();
-    expect(diagnose({ pods: two, since: "" })).toBeUndefined();
-    expect(diagnose({ pods: two, made: "2026-01-01T00:00:55Z" })).toBeUndefined();
-    expect(diagnose({ pods: two, strategy: "OnDelete" })).toBeUndefined();
-    expect(diagnose({ pods: two, seen: 1 })).toBeUndefined();
-    const ending = pod("demo-nodes-1", { deletionTimestamp: "2026-01-01T00:00:55Z" });
-    expect(diagnose({ pods: [pod("demo-nodes-0"), ending] })).toBeUndefined();
-  });
 });
 
-test("PodsRefused is also reported while the cluster is stalled, with Kubernetes' message if it is known", () => {
+test("PodsRefused is also reported while the cluster is stalled, with Kubernetes' message", () => {
   const { live, ...rest } = observe();
   const since = { status: "False", reason: "", message: "", lastTransitionTime: OLD } as const;
   const conditions = [
@@ -103,7 +80,7 @@ test("PodsRefused is also reported while the cluster is stalled, with Kubernetes
       status: { observedGeneration: 2 },
     }) as unknown as StatefulSet;
   const scene = { ...rest, live: { ...live, status: { ...live.status, conditions } }, nowMs: NOW_MS };
-  expect(diagnosePods({ ...scene, sets: [set("RollingUpdate")] }, "node")?.reason).toBe("PodsRefused");
+  expect(diagnosePods({ ...scene, sets: [set("RollingUpdate")] }, "node")).toBeUndefined();
   const refusals = new Map([["demo-nodes", "exceeded quota: team"]]);
   expect(diagnosePods({ ...scene, refusals, sets: [set("OnDelete")] }, "node")).toEqual({
     reason: "PodsRefused",

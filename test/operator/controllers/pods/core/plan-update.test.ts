@@ -225,13 +225,9 @@ describe("a rolling update", () => {
   });
 
   test("lets a StatefulSet use the newest pod template if it keeps failing to create a missing pod", () => {
-    const since = { reason: "", message: "", lastTransitionTime: "2026-01-02T03:04:06Z" };
-    const conditions = [
-      { type: "Ready", status: "False", ...since },
-      { type: "Reconciling", status: "True", ...since },
-    ] as const;
-    const { live } = observe();
-    const refused = { missing: ["demo-nodes-2"], over: { live: { ...live, status: { conditions: [...conditions] } } } };
+    const refused = { missing: ["demo-nodes-2"], over: { shortSets: new Set(["demo-nodes"]) } };
+    const refusals = new Map([["demo-nodes", "the newest template exceeds a quota"]]);
+    expect(plan({ ...refused, over: { ...refused.over, refusals } }).open).toEqual([]);
     expect(plan(refused).open).toEqual(["demo-nodes"]);
     expect(plan({ missing: ["demo-nodes-2"] }).open).toEqual([]);
     expect(plan({ ...refused, unschedulable: ["demo-nodes-1"] }).open).toEqual([]);
