@@ -17,6 +17,7 @@ const SLOW = readFileSync(join(ROOT, "test/slow-files.txt"), "utf8").trim().spli
  */
 export const REPETITIONS: readonly string[] = [
   "administrator/seeds",
+  "e2e/archived-drain",
   "e2e/backup-s3",
   "e2e/catch-up",
   "e2e/disk-full",
