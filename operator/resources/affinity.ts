@@ -9,7 +9,7 @@ import { type Component, selectorOf } from "./child-names.ts";
 type Fields = Readonly<Record<string, unknown>>;
 
 const HOST = "kubernetes.io/hostname";
-const ZONE = "topology.kubernetes.io/zone";
+export const ZONE = "topology.kubernetes.io/zone";
 
 /**
  * The user's affinity, or by default a preferred anti-affinity that spreads a role's pods over Kubernetes nodes and zones.

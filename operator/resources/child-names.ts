@@ -53,6 +53,8 @@ export const INPUT_HASH = "pika.io/input-hash";
 export const REVISION_LABEL = "controller-revision-hash";
 /** The revision from which a pod was created. The operator sets this annotation when it changes `REVISION_LABEL`. */
 export const CREATED_REVISION = "pika.io/created-revision";
+/** Annotation on a pod template and its pods: the machines that a pod with a new volume prefers (pod-placement.ts). */
+export const PLACEMENT = "pika.io/placement";
 /** Annotation on a Secret with a generated password: the UID of the PikaTable for which it was last written. */
 export const GENERATED_FOR = "pika.io/generated-for";
 /** Annotation on volume claims, StatefulSets and generated passwords: the id of the cluster that they belong to. */

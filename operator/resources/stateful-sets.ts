@@ -36,6 +36,7 @@ import {
 import { type ChildIntent, type ClusterBlueprint, childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
 import { STATEFUL_SETS } from "./kinds.ts";
 import { quotaSizeOf } from "./pod-inputs.ts";
+import { type Placement, withPlacement } from "./pod-placement.ts";
 import {
   asArguments,
   clientTlsParts,
@@ -75,6 +76,8 @@ export interface SetChoice {
   readonly restartsSince?: string;
   /** Whether this set's zone has yet to get its share of the nodes. */
   readonly isUnfilled?: boolean;
+  /** Present while one of the pods gets a new volume. */
+  readonly placement?: Placement;
 }
 
 const DATA = "/data";
@@ -443,7 +446,7 @@ function statefulSet(blueprint: ClusterBlueprint, { role, name, template, choice
       updateStrategy,
       persistentVolumeClaimRetentionPolicy: { whenDeleted: "Retain", whenScaled: "Retain" },
       selector: { matchLabels: selectorOf(blueprint.name, role) },
-      template,
+      template: choice.placement ? withPlacement(template, choice.placement) : template,
     },
   };
 }

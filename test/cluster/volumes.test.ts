@@ -73,6 +73,12 @@ describe.runIf(hasCluster("the replacement of volumes"))("replacing volumes", ()
     expect(volumes).toBe("sized/2Gi ".repeat(3) + `sized/${nodeSize} `.repeat(3));
   }
 
+  /** Lists the pods of the nodes and of etcd, each with its machine. */
+  async function listMachines(): Promise<string[]> {
+    const pods = [...(await place.pods("node")), ...(await place.pods("etcd"))];
+    return pods.map(({ metadata, spec }) => `${metadata.name} on ${spec.nodeName}`).sort();
+  }
+
   beforeAll(async () => {
     stage = await Stage.openInstalled();
     plugin = new KubectlPlugin(stage.kubeconfig);
@@ -104,7 +110,7 @@ describe.runIf(hasCluster("the replacement of volumes"))("replacing volumes", ()
     expect(await listUids()).toBe(before);
   });
 
-  test("moving to another StorageClass and a smaller size loses no write and no replica", {
+  test("moving to another StorageClass and a smaller size loses no write and no replica, and each pod keeps its machine", {
     timeout: TIMEOUT_MS,
   }, async () => {
     const loads = [];
@@ -113,12 +119,15 @@ describe.runIf(hasCluster("the replacement of volumes"))("replacing volumes", ()
         await client.load(table, { table, writers: 2, restMs: 100, timeoutMs: 30_000, seconds: TIMEOUT_MS / 1000 }),
       );
     weak.clear();
+    const machines = await listMachines();
     await edit({ nodes: replacing("sized", "512Mi"), etcd: { managed: replacing("sized", "2Gi") } });
     await follow(/^Ready/);
     await expectVolumes("512Mi");
+    expect.soft(await listMachines()).toEqual(machines);
     await edit({ nodes: replacing("sized", "256Mi") });
     await follow(/^Ready/);
     await expectVolumes("256Mi");
+    expect.soft(await listMachines()).toEqual(machines);
 
     for (const load of loads) {
       const report = await load.stop();

@@ -1,8 +1,9 @@
 /**
  * Gives a pod a new volume when the old one was lost with its machine:
- * 1. With `onScaleIn: Retain`, the old PersistentVolume's reclaim policy is set to `Retain`.
- * 2. The claim is deleted.
- * 3. The pending pod is evicted, so that the StatefulSet recreates both pod and claim.
+ * 1. A node's pending pod is recreated with its placement. Kubernetes may give it the new claim as soon as the old one is gone.
+ * 2. With `onScaleIn: Retain`, the old PersistentVolume's reclaim policy is set to `Retain`.
+ * 3. The claim is deleted.
+ * 4. The pending pod is evicted, so that the StatefulSet recreates both pod and claim.
  *
  * Each step is derived from the observed state, so another operator can take over at any point.
  * Invariant: just before a claim is deleted, every precondition is confirmed with the API server and the leading manager,
@@ -24,6 +25,7 @@ import type { ManagerPort } from "../manager-port.ts";
 import { claimNameOf, memberNamed } from "../pods/core/node-places.ts";
 import { isReady, podsOf, setOfPod } from "../pods/core/node-sets.ts";
 import { findRefusal } from "../pods/pod-refusals.ts";
+import { type SetPlacement, stageOf } from "../replacement/core/plan-placement.ts";
 import { findRecreationBlocker } from "./claim-blockers.ts";
 import {
   findMachinePins,
@@ -45,6 +47,7 @@ export interface VolumeReplacerDeps {
 
 export interface ReplacementCall {
   readonly observation: ClusterObservation;
+  readonly placements: readonly SetPlacement[];
   readonly connect: () => ManagerPort | undefined;
   readonly signal: AbortSignal;
 }
@@ -117,6 +120,9 @@ export class VolumeReplacer {
     const blocker = await this.#findBlocker(stranded, call);
     if (blocker !== undefined) return retry("MachineLost", `${lost}: it stays, because ${blocker}`, BLOCKED_RETRY_MS);
     const replacing = retry("MachineLost", `${lost}: it is being replaced`);
+    const stage = stageOf(call.placements, pod.metadata.name);
+    if (stage === "open") await this.#evict(pod, "so that it prefers a free machine in its zone", call);
+    if (stage !== "placed") return replacing;
     const evidence = await this.#confirm(stranded, call);
     if (evidence === undefined || !runtime.isLeading) return replacing;
     const isRetained = volume.spec?.persistentVolumeReclaimPolicy === "Retain";
@@ -178,14 +184,21 @@ export class VolumeReplacer {
   }
 
   /** Evicts a pending pod whose claim is gone, because a StatefulSet reliably recreates a claim only when it recreates the pod. */
-  async #recreate(pod: Pod, { observation, signal }: ReplacementCall): Promise<void> {
-    const { runtime } = this.#deps;
+  async #recreate(pod: Pod, call: ReplacementCall): Promise<void> {
     const { namespace = "", name = "" } = pod.metadata;
-    if ((await runtime.client.get(CLAIMS, { namespace, name: claimNameOf(name) }, { signal })) !== undefined) return;
+    const { placements, signal } = call;
+    if (stageOf(placements, name) === "announced") return;
+    const claim = await this.#deps.runtime.client.get(CLAIMS, { namespace, name: claimNameOf(name) }, { signal });
+    if (claim === undefined) await this.#evict(pod, "so that it gets a new claim", call);
+  }
+
+  /** Evicts the pod, if it still cannot be scheduled. */
+  async #evict(pod: Pod, purpose: string, { observation, signal }: ReplacementCall): Promise<void> {
+    const { runtime } = this.#deps;
     const current = await this.#readPod(pod, signal);
     if (!current || !isUnschedulable(current) || !runtime.isLeading) return;
     if (await runtime.client.evict(PODS, pod, { signal }))
-      this.#record(observation.live, "PodRecreated", `deleted the pending pod ${name}, so that it gets a new claim`);
+      this.#record(observation.live, "PodRecreated", `deleted the pending pod ${pod.metadata.name}, ${purpose}`);
   }
 
   /** Reads the pod from the API server. Returns undefined if it has been deleted or recreated. */

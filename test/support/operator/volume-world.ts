@@ -19,6 +19,7 @@ import { DRAIN_OWNER, type NodeStep } from "../../../operator/controllers/pods/c
 import { withSavedSets } from "../../../operator/controllers/replacement/core/claim-templates.ts";
 import type { ReplacementAction } from "../../../operator/controllers/replacement/core/survey.ts";
 import type { ClaimChange } from "../../../operator/controllers/volumes/core/plan-claims.ts";
+import { PLACEMENT } from "../../../operator/resources/child-names.ts";
 import { STATEFUL_SETS } from "../../../operator/resources/kinds.ts";
 import { CLUSTER_ID, hashPassword, leads, memberReply, observe, readyPods, settings } from "./cluster-observations.ts";
 
@@ -51,6 +52,8 @@ export class VolumeWorld {
   happens = (): boolean => true;
   /** Decides whether a pod cannot be scheduled, although its claim is bound. */
   isMisplaced = (_pod: string, _claim: Claim | undefined): boolean => false;
+  /** Returns the machine of a pod that starts. Without it, pods have no machine, and so no placement. */
+  schedule: ((pod: Pod) => string) | undefined;
   #trial: ClusterObservation["volumeTrial"];
   #uidCount = 0;
 
@@ -205,7 +208,10 @@ export class VolumeWorld {
         };
         if (template && !claim)
           this.claims.set(name, { metadata, spec: { ...template.spec }, status: { phase: "Pending" } });
-        this.pods.set(name, { metadata: { name, labels, annotations }, status: { phase: "Pending" } });
+        // A StatefulSet that is not open creates its pods from an earlier revision, which has no placement.
+        const { [PLACEMENT]: _, ...earlier } = annotations;
+        const own = spec?.updateStrategy?.type === "OnDelete" ? annotations : earlier;
+        this.pods.set(name, { metadata: { name, labels, annotations: own }, status: { phase: "Pending" } });
       } else if (!template || claim?.status?.phase === "Bound") this.#start(name, claim);
     }
   }
@@ -213,7 +219,9 @@ export class VolumeWorld {
   /** Starts a pod, unless it is unschedulable. A node that starts on a new volume inherits its predecessor's drain state. */
   #start(name: string, claim: Claim | undefined): void {
     const isMisplaced = this.isMisplaced(name, claim);
-    this.pods.set(name, { metadata: {}, ...this.pods.get(name), status: isMisplaced ? UNSCHEDULABLE : RUNNING });
+    const pod = this.pods.get(name) ?? { metadata: {} };
+    const spec = pod.spec ?? (this.schedule && !isMisplaced ? { nodeName: this.schedule(pod) } : undefined);
+    this.pods.set(name, { ...pod, ...(spec && { spec }), status: isMisplaced ? UNSCHEDULABLE : RUNNING });
     if (isMisplaced || !name.includes("nodes")) return;
     const own = { id: claim?.metadata.uid, isAlive: true, load: { diskBytes: 1024 ** 3, tables: [] } };
     this.nodes.set(name, Object.assign(this.nodes.get(name) ?? memberReply(name), own));

@@ -14,7 +14,14 @@ import { clusterPlacementOf } from "../../../api/v1alpha1/table/placement.ts";
 import { SECRETS } from "../../../kube/secret-reader.ts";
 import { etcdReplicas } from "../../../resources/addresses.ts";
 import { certificateNames } from "../../../resources/certificates.ts";
-import { DEFAULT_REQUESTS, MEMORY_LIMITED, nameOf, QUOTA_SIZE, type Role } from "../../../resources/child-names.ts";
+import {
+  DEFAULT_REQUESTS,
+  MEMORY_LIMITED,
+  nameOf,
+  nodeSetName,
+  QUOTA_SIZE,
+  type Role,
+} from "../../../resources/child-names.ts";
 import { clusterChildren } from "../../../resources/children.ts";
 import { type ClusterBlueprint, etcdIsManaged, type PlannedChild } from "../../../resources/cluster-blueprint.ts";
 import { DISRUPTION_BUDGETS, STATEFUL_SETS } from "../../../resources/kinds.ts";
@@ -22,6 +29,7 @@ import { disruptionBudget } from "../../../resources/network.ts";
 import { nodeMemoryBytes } from "../../../resources/node-memory.ts";
 import { totalOf } from "../../../resources/node-spread.ts";
 import { inputHash } from "../../../resources/pod-inputs.ts";
+import type { SetChoice } from "../../../resources/stateful-sets.ts";
 import type { Claim, ClusterObservation, LeadingManager } from "../../core/cluster-observation.ts";
 import { isServing } from "../../core/conditions.ts";
 import { healthOfCluster } from "../../core/health/health.ts";
@@ -49,6 +57,7 @@ import { chooseEngine, describeConverting, findConverting } from "../../pods/cor
 import { currentSpread, planSpread, type SpreadPlan } from "../../pods/core/plan-spread.ts";
 import { outdatedPods, type PodRestart, planUpdate, type UpdatePlan } from "../../pods/core/plan-update.ts";
 import { guardSavedSets, listPlaceholders } from "../../replacement/core/claim-templates.ts";
+import type { SetPlacement } from "../../replacement/core/plan-placement.ts";
 import { planReplacement, type ReplacementPlan } from "../../replacement/core/plan-replacement.ts";
 import { judgeExternalAccess } from "../../status/core/external-status.ts";
 import { joinNames } from "../../tls/core/certificate-facts.ts";
@@ -189,7 +198,7 @@ export function planCluster(input: PlanInput): ClusterPlan {
   const update = planUpdate(observation, blueprint, input.restartBlocker);
   const replacement = planReplacement(observation, blueprint, update.outdatedCount > 0);
   const spread = planSpread(observation, replacement.spare);
-  const planned = planChildren(input, blueprint, { spread, update });
+  const planned = planChildren(input, blueprint, { spread, update, placements: replacement.placements });
   const forClients = isSound || observation.clientTls?.kept ? planClientCertificate(observation) : [];
   // A valid spec has another version than the running one only once the cluster has stopped.
   if (isTooOld(observation.live) && (!isSound || isUnsupported(blueprint.version))) {
@@ -293,6 +302,7 @@ function planDeletedSets(input: PlanInput, blueprint: ClusterBlueprint, plan: Sp
   const unchanged = {
     spread: { ...plan, spread: currentSpread(observation) },
     update: { openSets: new Set<string>() },
+    placements: [],
   };
   return planChildren({ ...input, observation }, blueprint, unchanged).filter(
     ({ resource, object }) => resource === STATEFUL_SETS && names.includes(object.metadata.name ?? ""),
@@ -384,10 +394,16 @@ function caBundleOfEtcd({ certificates }: ClusterObservation): readonly string[]
   return facts?.kind === "Known" ? facts.bundle?.map(({ fingerprint }) => fingerprint) : undefined;
 }
 
+interface SetPlans {
+  readonly spread: SpreadPlan;
+  readonly update: Pick<UpdatePlan, "openSets">;
+  readonly placements: readonly SetPlacement[];
+}
+
 function planChildren(
   { observation, fresh }: PlanInput,
   blueprint: ClusterBlueprint,
-  { spread: plan, update }: { readonly spread: SpreadPlan; readonly update: Pick<UpdatePlan, "openSets"> },
+  { spread: plan, update, placements }: SetPlans,
 ): PlannedChild[] {
   const { spec, secretVersions } = observation;
   const ownsAdmin = spec.auth?.adminSecretRef === undefined;
@@ -399,6 +415,11 @@ function planChildren(
   const { openSets } = update;
   const choose = (role: Role) =>
     setChoice(observation, setsOf(observation, role)[0], { members: memberCounts[role], openSets });
+  const place = (name: string, choice: SetChoice): SetChoice => {
+    const { placement, stage } = placements.find(({ set }) => set === name) ?? {};
+    return placement ? { ...choice, placement, ...(stage !== "placed" && { isRestarting: true }) } : choice;
+  };
+  const nodes = [...nodeChoices(observation, plan, openSets)];
   return clusterChildren(blueprint, {
     secrets: {
       cluster: { value: observation.clusterSecret ?? fresh.clusterSecret, version: secretVersions.cluster },
@@ -406,9 +427,9 @@ function planChildren(
         ? { value: observation.adminSecret ?? fresh.adminSecret, version: secretVersions.admin }
         : undefined,
     },
-    etcd: choose("etcd"),
+    etcd: place(nameOf(blueprint.name, "etcd"), choose("etcd")),
     manager: choose("manager"),
-    nodes: nodeChoices(observation, plan, openSets),
+    nodes: new Map(nodes.map(([zone, choice]) => [zone, place(nodeSetName(blueprint.name, zone), choice)])),
     announced: listAnnounced(observation, plan.spread),
     memberCounts,
     mayLoseNode: mayLoseNode(observation),

@@ -37,5 +37,6 @@ export async function deleteUnboundClaims(context: PlannedCluster): Promise<Step
 
 /** Gives a new volume to each pod whose volume was lost with its machine. */
 export function replaceLostVolumes(context: PlannedCluster): Promise<StepResult> {
-  return context.memory.lostVolumes.replace({ ...context, connect: () => connectManagers(context) });
+  const placements = context.plan.replacement?.placements ?? [];
+  return context.memory.lostVolumes.replace({ ...context, placements, connect: () => connectManagers(context) });
 }

@@ -26,6 +26,8 @@ const REFUSED_RETRY_MS = 60_000;
 export async function updateRevisions(context: PlannedCluster): Promise<StepResult> {
   const { caches, clock, memory, observation, plan } = context;
   if (!plan.update || !context.areChildrenApplied || clock.monotonicMs() < memory.revisionsDueMs) return;
+  // A placement is meant for one pod, so its revision must not become that of the others.
+  if (plan.replacement?.placements.length) return;
   // Skip this step if a StatefulSet has changed since it was observed, because its observed revision may no longer be the newest.
   // For example, `applyChildren` may just have reverted a manual edit.
   const isUnchanged = (set: StatefulSet): boolean =>

@@ -19,7 +19,7 @@ export const EVENT_REASONS = {
   NodesAdded: "The operator adds nodes within `nodes.maxReplicas`. The message has the figures.",
   OldVolumeDeleted: "The operator deleted a claim in order to replace it (`storage.replaceWith`).",
   OptionsApplied: "All nodes use the current live options.",
-  PodRecreated: "The operator deleted a pending pod whose claim is gone, so that its StatefulSet creates both again.",
+  PodRecreated: "The operator deleted a pending pod whose volume is lost, so that its StatefulSet creates it again.",
   PriorityChanged: "The managers accepted a new priority for a table. The message has the old and the new one.",
   QuotaChanged: "The managers accepted a new quota for a table. The message has the old and the new limits.",
   Renewing: "The operator is restarting a pod for a rolling update, or to give it a new volume.",

@@ -16,6 +16,7 @@ import { findBlockedSet } from "../../pods/core/diagnose-pods.ts";
 import { findDrainBlocker } from "../../pods/core/plan-spread.ts";
 import { isClaimGone, mayHoldData } from "../../volumes/core/volume-roles.ts";
 import { planTemplates } from "./claim-templates.ts";
+import { type SetPlacement, stageOf } from "./plan-placement.ts";
 import { awaitTrial, findAlteredClaim, findRefusal, findWeakness } from "./preconditions.ts";
 import { awaitSpare, awaitSpareEnd, planNewSpare, planSpareEnd, type Spare } from "./spare-node.ts";
 import {
@@ -34,6 +35,7 @@ import {
 export interface StepInput extends Survey {
   readonly spare: Spare | undefined;
   readonly trialJob: ChildIntent;
+  readonly placements: readonly SetPlacement[];
   /** Whether any pod of the cluster needs a restart. */
   readonly isUpdating: boolean;
   /**
@@ -108,7 +110,9 @@ function planEviction(input: StepInput): Decision | undefined {
   // Make sure that the node is still drained before evicting its pod, because the eviction destroys the old volume.
   // A user may have cancelled the drain since the claim was deleted.
   const drain = role === "node" && (member.claim || pod.status?.phase !== "Pending") && planDrain(input, member);
-  return drain || { ...replacing(member), action: { kind: "evictPod", role, member, pod } };
+  if (drain) return drain;
+  if (stageOf(input.placements, member.name) === "announced") return replacing(member);
+  return { ...replacing(member), action: { kind: "evictPod", role, member, pod } };
 }
 
 /**

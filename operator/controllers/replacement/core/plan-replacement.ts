@@ -23,6 +23,7 @@ import { volumesStatusOf, wasBound } from "../../volumes/core/unbound-claims.ts"
 import { rolesOf, STORAGE_FIELDS } from "../../volumes/core/volume-roles.ts";
 import { listPendingSets, saveSet } from "./claim-templates.ts";
 import { decideNextStep, isDrainedForVolume, QUEUED } from "./next-step.ts";
+import { planPlacements, type SetPlacement } from "./plan-placement.ts";
 import { findRefusal, needsTrial } from "./preconditions.ts";
 import { findSpare } from "./spare-node.ts";
 import { type Decision, isUp, type ReplacementAction, type Survey, surveyVolumes, working } from "./survey.ts";
@@ -36,6 +37,8 @@ export interface ReplacementPlan {
   readonly explainsDownPods: boolean;
   readonly actions: readonly ReplacementAction[];
   readonly spare: SparePlace | undefined;
+  /** Where the pods that get a new volume should run. This includes the pods of a lost machine. */
+  readonly placements: readonly SetPlacement[];
   /** The Job that tests etcd's new StorageClass. Undefined if that Job should not exist now. */
   readonly trialJob: ChildIntent | undefined;
   /** The next `status.volumes`. */
@@ -59,11 +62,12 @@ export function planReplacement(
   const isJoint = (nodes?.isRequested && etcd?.isRequested) || active.some(({ record }) => record?.isJoint);
   const spare = nodes && findSpare(nodes);
   const status = volumesStatusOf(observation);
+  const placements = planPlacements(observation, blueprint);
   const decisions: Decision[] = [];
   for (const survey of active) {
     const own =
       survey === nodes ? { spare, isQueued: isUnproven } : { spare: undefined, isQueued: nodes !== undefined };
-    const decision = decideNextStep({ ...survey, ...own, isUpdating, trialJob: volumeTrialJob(blueprint) });
+    const decision = decideNextStep({ ...survey, ...own, isUpdating, placements, trialJob: volumeTrialJob(blueprint) });
     status[survey === nodes ? "nodes" : "etcd"] = describeRole(survey, decision, isJoint);
     if (decision) decisions.push(decision);
     // The spec may still name another class or size. That is judged only once the status has no replacement any more.
@@ -80,6 +84,7 @@ export function planReplacement(
     explainsDownPods: !isUpdating && surveys.every(areOthersUp),
     actions: decisions.flatMap(({ action }) => action ?? []),
     spare,
+    placements,
     trialJob: isTrialDue ? volumeTrialJob(blueprint) : undefined,
     status: { ...status, ...dropAbsent({ replaced }) },
     condition: result ? makeCondition("ReplacingVolumes", true, { ...result, reason }) : reportStopped(surveys),

@@ -3,6 +3,7 @@ import { REPLACEMENT_OWNER } from "../../../../node/meta/api/replacement-api.ts"
 import { failoverOf } from "../../../../operator/api/v1alpha1/cluster/failover.ts";
 import { withholdReplacement } from "../../../../operator/controllers/cluster/core/replacement-field.ts";
 import type { ClusterObservation } from "../../../../operator/controllers/core/cluster-observation.ts";
+import type { SetPlacement } from "../../../../operator/controllers/replacement/core/plan-placement.ts";
 import { VolumeReplacer } from "../../../../operator/controllers/volumes/volume-replacer.ts";
 import { ApiError } from "../../../../operator/kube/api-error.ts";
 import { CLUSTER_ID as ID_ANNOTATION } from "../../../../operator/resources/child-names.ts";
@@ -39,6 +40,8 @@ interface Scene {
   readonly isForbidden?: boolean;
   readonly waitedMs?: number;
   readonly finalizers?: string[];
+  /** The stage of the pending pod's placement, if it has one. */
+  readonly stage?: SetPlacement["stage"];
 }
 
 /** Reconciles twice, `waitedMs` apart. The last pod of the role is pending. Returns the second reconcile's writes and result. */
@@ -80,7 +83,10 @@ async function run(scene: Scene) {
   const runtime = { isLeading: true, client, events: { record() {} } };
   const replacer = new VolumeReplacer({ runtime, clock: { monotonicMs: () => nowMs }, readsNodes: true } as never);
   const connect = () => ({ node: async () => memberReply(name, { ...REPLACED, ...scene.now }) }) as never;
-  const call = { observation: { ...base, live }, connect, signal: new AbortController().signal };
+  const placements = scene.stage
+    ? [{ set: "demo-nodes", placement: { pod: name, taken: [] }, stage: scene.stage }]
+    : [];
+  const call = { observation: { ...base, live }, placements, connect, signal: new AbortController().signal };
   await replacer.replace(call);
   writes.length = 0;
   nowMs += waitedMs;
@@ -98,6 +104,9 @@ test.each<[string, Scene, string[]]>([
     { spec: { ...FAILOVER, nodes: { storage: { onScaleIn: "Delete" } } } },
     ["delete persistentvolumeclaims"],
   ],
+  ["nothing happens before the StatefulSet has the pod's placement", { stage: "announced" }, []],
+  ["the pod gets its placement before its PVC is deleted", { stage: "open" }, ["evict pods"]],
+  ["the PVC is deleted once the pod has its placement", { stage: "placed" }, RETAINED],
   ["by default", { spec: {} }, ["patch persistentvolumes", "delete persistentvolumeclaims"]],
   ["a pending pod without a PVC is evicted so that it is recreated", { hasClaim: false }, ["evict pods"]],
 ])("the volume of a lost machine is replaced: %s", async (_, scene, writes) => {
