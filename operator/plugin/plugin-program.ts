@@ -158,15 +158,20 @@ function createTableEnd(finder: KubernetesFinder): TableEnd {
   let cluster: ReturnType<KubernetesFinder["find"]> | undefined;
   return {
     help: "a table of the cluster, or TABLE/N for its database N",
-    addOptions: (command) => void finder.addOptions(addCertificateOptions(command)),
+    addOptions: (command) => {
+      command.option("--admin", "log in as the cluster's administrator, instead of with the table's password");
+      finder.addOptions(addCertificateOptions(command));
+    },
     open: async (side, text, command) => {
       const [, table, database] = /^([^/]+)(?:\/(\d{1,9}))?$/.exec(text) ?? [];
       // The error does not echo the argument, which may be a URL with a password.
       if (table === undefined)
         command.error("error: expected a table, such as orders or orders/1; a URL needs no -n or --context");
-      const { certFile, keyFile } = command.opts<{ certFile?: string; keyFile?: string }>();
+      const { certFile, keyFile, admin } = command.opts<{ certFile?: string; keyFile?: string; admin?: true }>();
       cluster ??= finder.find(undefined, command);
-      const { address } = await (await cluster).openTable({ side, table, certFile, keyFile });
+      const opened = await (await cluster).openTable({ side, table, certFile, keyFile, isAdmin: admin });
+      // An administrator's connection starts in the table `default`.
+      const address = admin ? { ...opened.address, table } : opened.address;
       if (database === undefined) return address;
       return { ...address, database: Number(database), label: `${address.label}/${database}` };
     },

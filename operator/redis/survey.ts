@@ -82,11 +82,11 @@ export async function identify(server: Server): Promise<ServerFacts> {
 
 /**
  * Returns the name of the table or user that this client's credentials select on a Pika cluster.
- * For the login `admin` it returns `default`, the table in which an administrator's connection starts.
+ * For the login `admin` it returns the address's table, or else `default`, in which an administrator's connection starts.
  */
 export async function findLogin(server: Server): Promise<string> {
   const { user, password } = server.address;
-  if (user !== "" && user !== "default") return user === "admin" ? "default" : user;
+  if (user !== "" && user !== "default") return user === "admin" ? (server.address.table ?? "default") : user;
   const combined = splitPassword(Buffer.from(password));
   if (combined === undefined) return "default";
   // A password like `pika~orders~x` normally logs in as `orders`, but it could also be the literal password of `default`.
