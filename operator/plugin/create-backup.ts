@@ -49,8 +49,9 @@ export async function createBackup(link: ClusterLink, options: BackupOptions, de
       `the PikaBackup ${name} exists in namespace ${namespace}: choose another name`,
     );
   });
-  deps.output.line(`PikaBackup ${name} is created; retention keeps its moment until you delete it`);
   const flags = listScopeWords(kubectl.scope).map(quoteWord).join(" ");
+  const release = ["kubectl pika backup delete", name, flags, "--cluster", link.name].filter(Boolean).join(" ");
+  deps.output.line(`PikaBackup ${name} is created; retention keeps its moment until you run \`${release}\``);
   const hint = `\`kubectl get pikabackup ${name} ${flags}\` shows when it is ready`;
   let backup: BackupObject = {};
   const poll = async (): Promise<string | undefined> => {

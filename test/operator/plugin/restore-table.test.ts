@@ -323,3 +323,12 @@ test("`backup history` prints the command that undoes the last restorable flush 
     "  kubectl pika restore orders --time 2026-12-27T09:30:00.103Z --match 'it'\\''s*' -n production --cluster main\n",
   );
 });
+
+test("a backup, as before a restore in place, prints the command that releases it", async () => {
+  const world = new World();
+  const status = { time: NOW, conditions: [{ type: "Ready", status: "True" }] };
+  world.script = (call) =>
+    call.includes("pikabackups") || call.startsWith("create") ? { stdout: { status } } : undefined;
+  const { stdout } = await world.run("backup", "create", "before-restore", "--table", "orders", "--wait");
+  expect(stdout).toMatch(/until you run `kubectl pika backup delete before-restore \S+[ =]production --cluster main`/);
+});
