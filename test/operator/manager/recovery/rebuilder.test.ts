@@ -9,7 +9,7 @@ afterEach(() => playground.stop());
 
 /** Starts two nodes with a table, and then stops the manager and the second node. */
 async function loseMetadata() {
-  const { manager } = await playground.manager(await playground.embedded());
+  const { manager, store: former } = await playground.manager(await playground.embedded());
   const { url } = await waitForLeader([manager]);
   const client = playground.client([{ url }]);
   const [first, second] = [await playground.node([url], { name: "a" }), await playground.node([url], { name: "b" })];
@@ -26,7 +26,7 @@ async function loseMetadata() {
   };
   const says = (text: string) =>
     expect.poll(async () => notesOf(await client.status()).join(), { timeout: 20_000 }).toContain(text);
-  return { url, client, first, second, clusterId, start, says };
+  return { url, client, first, second, clusterId, start, says, former };
 }
 
 test("a rebuilding manager serves no topology and accepts no change while a node is missing, even after a restart", async () => {
@@ -50,6 +50,26 @@ test("a rebuilding manager serves no topology and accepts no change while a node
   expect(after.tables).toEqual(before?.tables);
   expect((await client.node(second.nodeId)).state).toBe("retired");
   expect(first.fatal).toEqual([]);
+});
+
+test("if all nodes return empty under their old names, their slots wait as lost, and a rebuild brings the old disks back", async () => {
+  const { url, client, first, second, clusterId, start, former } = await loseMetadata();
+  await first.agent.stop();
+  const readSlots = async () => (await client.table("orders").catch(() => undefined))?.slots;
+  const { manager } = await start(clusterId, former);
+  const empty = [await playground.node([url], { name: "a" }), await playground.node([url], { name: "b" })];
+  await waitFor(() => empty.every(({ agent }) => agent.isConfirmed));
+  await expect.poll(readSlots, { timeout: 20_000 }).toMatchObject({ withLeader: 0, lost: 2 });
+  for (const { agent } of empty) await agent.stop();
+  await manager.stop();
+
+  await start(clusterId);
+  const restart = ({ nodeId, directory }: typeof first, name: string) =>
+    playground.node([url], { name, nodeId, directory, clusterId: first.clusterId });
+  const old = [await restart(first, "a"), await restart(second, "b")];
+  await expect.poll(readSlots, { timeout: 20_000 }).toMatchObject({ withLeader: 2, lost: 0 });
+  expect(old.flatMap(({ fatal }) => fatal)).toEqual([]);
+  expect((await client.nodes()).map(({ id }) => id).sort()).toEqual([first.nodeId, second.nodeId].sort());
 });
 
 test("a rebuild with a mistyped cluster id reports the mismatch; existing nodes keep running, and new nodes do not get the wrong id", async () => {
