@@ -597,6 +597,20 @@ const ROWS = {
     manual: "operations/troubleshoot.md#warnings",
     meaning: "`minInSyncReplicas` needs every follower, so writes fail while one node is down.",
   },
+  SingleManager: {
+    severity: "info",
+    about: "cluster",
+    condition: "AvailabilityAtRisk",
+    manual: "operations/machines.md#before-you-start",
+    meaning: "The cluster has one manager, so a drain of its machine interrupts the slots of a node there.",
+  },
+  SingleEtcdMember: {
+    severity: "info",
+    about: "cluster",
+    condition: "AvailabilityAtRisk",
+    manual: "operations/machines.md#before-you-start",
+    meaning: "etcd has one member, so a drain of its machine interrupts the slots of a node there.",
+  },
   RebalanceNeeded: {
     severity: "info",
     about: "cluster",

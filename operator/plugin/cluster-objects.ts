@@ -5,11 +5,13 @@
 
 import { escapeControls } from "../../node/base/text/escape-controls.ts";
 import type { Finding } from "../../node/meta/api/findings-api.ts";
+import { specInForce } from "../api/v1alpha1/cluster/stored-spec.ts";
 import type { SecretKeyRef } from "../api/v1alpha1/passwords.ts";
 import type { PasswordHolder } from "../api/v1alpha1/table/password-ref.ts";
 import type { DeclaredTable } from "../cli/prompt/table-login.ts";
 import { arePodsBlocked } from "../diagnosis/blocked-pods.ts";
 import { makeFinding } from "../diagnosis/finding.ts";
+import { findSingleControlPlane } from "../diagnosis/rules/single-control-plane.ts";
 import { COMPONENT_LABEL } from "../resources/child-names.ts";
 
 type Texts = Readonly<Record<string, string>>;
@@ -140,7 +142,7 @@ export function describePod(pod: Pod): string {
 
 const MAX_POD_FINDINGS = 10;
 
-/** Findings about unready pods and an unready PikaCluster, for `kubectl pika status`. */
+/** Findings about the pods and the PikaCluster, for `kubectl pika status`. */
 export function listClusterFindings(cluster: ClusterObject, pods: readonly Pod[]): Finding[] {
   const unready = pods.filter((pod) => !isReady(pod) && pod.status?.phase !== "Succeeded");
   const more = `${unready.length - MAX_POD_FINDINGS} more pods are not ready`;
@@ -148,6 +150,7 @@ export function listClusterFindings(cluster: ClusterObject, pods: readonly Pod[]
     ...unready.slice(0, MAX_POD_FINDINGS).map(describeUnreadyPod),
     ...(unready.length > MAX_POD_FINDINGS ? [makeFinding("PodNotReady", { title: more, text: more })] : []),
     ...findUnreadyCluster(cluster),
+    ...findSingleControlPlane(specInForce(cluster)),
   ];
 }
 

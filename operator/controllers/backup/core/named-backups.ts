@@ -14,6 +14,7 @@ import type { KubeObject } from "../../../kube/core/api-object.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
 import type { LiveCluster } from "../../core/cluster-observation.ts";
 import { progressConditions } from "../../core/conditions.ts";
+import { blockOnMissingCluster } from "../../core/missing-cluster.ts";
 import { failOnSchema } from "../../core/spec-fault.ts";
 import { type Blocker, fail, retry, waitFor } from "../../core/task.ts";
 import { sizeText } from "../../status/core/usage.ts";
@@ -144,7 +145,7 @@ function findFailure({ live, cluster, known }: BackupObservation): Blocker | und
 
 function findWait({ live, cluster, siblings, known }: BackupObservation): Blocker {
   const name = live.spec.clusterRef?.name;
-  if (!cluster) return waitFor("ClusterNotFound", `spec.clusterRef.name: there is no PikaCluster ${name}`);
+  if (!cluster) return blockOnMissingCluster("PikaBackup", live, name ?? "");
   if ((cluster.spec as { readonly backup?: unknown }).backup === undefined) {
     return waitFor(
       "BackupNotConfigured",

@@ -2,9 +2,11 @@
 
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
+import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import { arePodsBlocked, awaitPods } from "../../../diagnosis/blocked-pods.ts";
 import { renderCommands } from "../../../diagnosis/commands.ts";
 import { describeFinding } from "../../../diagnosis/finding.ts";
+import { findSingleControlPlane } from "../../../diagnosis/rules/single-control-plane.ts";
 import { findBlockedSet } from "../../pods/core/diagnose-pods.ts";
 import type { TableObservation } from "../../table/core/table-observation.ts";
 import type { ClusterObservation } from "../cluster-observation.ts";
@@ -31,7 +33,9 @@ export function healthOfCluster(observation: ClusterObservation): Health {
 /** Returns the table's findings, or an empty list while the managers do not report the table. */
 export function healthOfTable({ cluster, manager }: TableObservation, known: TableReply | undefined): Health {
   if (manager.kind === "Unavailable" || known === undefined) return [];
-  const { findings } = known;
+  // A consistent table elects its leaders without the managers.
+  const needsManagers = (known.presentConsistency ?? known.spec.consistency) !== "Consistent";
+  const findings = [...known.findings, ...(needsManagers ? findSingleControlPlane(specInForce(cluster)) : [])];
   return route(arePodsBlocked(cluster?.status?.conditions) ? awaitPods(findings) : findings, "PikaTable");
 }
 

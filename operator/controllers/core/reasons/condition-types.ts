@@ -252,7 +252,7 @@ const ROWS = {
   },
   AvailabilityAtRisk: {
     on: "PikaTable",
-    meaning: "Present if the restart or failure of one node interrupts the table.",
+    meaning: "Present if the restart or failure of one node, or of its machine, interrupts the table.",
     isOfFindings: true,
     reasons: {},
   },

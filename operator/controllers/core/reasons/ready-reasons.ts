@@ -19,7 +19,7 @@ export const READY_REASONS = {
     "The CA in the Secret `<cluster>-ca` or `<cluster>-tls-ca` is malformed, expired or belongs to another cluster.",
   CertificateNotReady: "cert-manager has not issued the Certificate of `tls.certManager`.",
   CertManagerMissing: "The spec has `tls.certManager`, and cert-manager's CRD is not installed.",
-  ClusterNotFound: "The PikaCluster of a table or backup does not exist or is being deleted.",
+  ClusterNotFound: "The PikaCluster of a table or backup does not exist in the same namespace, or is being deleted.",
   Conflict: "An older PikaTable has the same table name in this cluster. This wait becomes `Stalled` within a minute.",
   ConvertingEngine:
     "A node is down while it converts its data to another storage engine. This wait never becomes `Stalled`.",

@@ -20,6 +20,7 @@ import type { LiveCluster } from "../../core/cluster-observation.ts";
 import { isServing, SUSPENDED, type Why } from "../../core/conditions.ts";
 import { healthOfTable } from "../../core/health/health.ts";
 import { judgeReadiness, type Readiness } from "../../core/health/readiness.ts";
+import { blockOnMissingCluster } from "../../core/missing-cluster.ts";
 import { blockOnOldCluster, isTooOld } from "../../core/old-version.ts";
 import type { ReadyReason } from "../../core/reasons/ready-reasons.ts";
 import { reportedReason } from "../../core/reasons/reported-reason.ts";
@@ -251,8 +252,7 @@ function findBar(observation: TableObservation): Blocker | undefined {
   const { live, spec, cluster, siblings } = observation;
   const conflict = findConflict(live, siblings);
   if (conflict) return conflict;
-  if (!cluster)
-    return waitFor("ClusterNotFound", `spec.clusterRef.name: there is no PikaCluster ${spec.clusterRef.name}`);
+  if (!cluster) return blockOnMissingCluster("PikaTable", live, spec.clusterRef.name);
   if (cluster.metadata.deletionTimestamp !== undefined) {
     return waitFor("ClusterNotFound", `PikaCluster ${spec.clusterRef.name} is being deleted`);
   }

@@ -64,6 +64,9 @@ test("a PikaBackup beyond MAX_NAMED_BACKUPS waits with TooManyBackups instead of
 
 test("a pending PikaBackup reports whether it waits for its cluster, for spec.backup or for the archive", () => {
   expect(reportedBackupOf(backupOf(1), { cluster: undefined })).toBe("Reconciling=True ClusterNotFound");
+  expect(statusOf(backupOf(1), { cluster: undefined }).conditions?.[0]?.message).toContain(
+    "must be in the namespace of its cluster",
+  );
   expect(reportedBackupOf(backupOf(1), { cluster: observe().live })).toBe("Reconciling=True BackupNotConfigured");
   const pending = statusOf(backupOf(1), { known: known({ problem: { reason: "X", message: "no such table" } }) });
   expect(pending.conditions?.[0]).toMatchObject({

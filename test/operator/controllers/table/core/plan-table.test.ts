@@ -325,6 +325,27 @@ test("a table with a single replica reports AvailabilityAtRisk even while it is 
   expect([riskOf(1), riskOf(2)]).toEqual(["SingleReplica", undefined]);
 });
 
+test.each([
+  ["one manager", { manager: { replicas: 1 } }, {}, "SingleManager"],
+  ["one etcd member", { etcd: { managed: { replicas: 1 } } }, {}, "SingleEtcdMember"],
+  ["one manager, if it is consistent", { manager: { replicas: 1 } }, { consistency: "Consistent" }, undefined],
+])("AvailabilityAtRisk of a healthy table in a cluster with %s", (_, cluster, spec, reason) => {
+  const slots = { total: 64, withLeader: 64, underReplicated: 0, lost: 0 };
+  const { desired } = plan(observeTable(spec));
+  const known = { name: "orders", ...desired, replicas: 3, slots, isReady: true } as TableReply;
+  const now = observeTable(spec, { cluster: observe({ nodes: {}, ...cluster }).live, manager: managerWith([known]) });
+  const { conditions } = tableStatusOf(now, plan(now));
+  expect(conditions?.find(({ type }) => type === "AvailabilityAtRisk")?.reason).toBe(reason);
+});
+
+test("a table whose cluster is not in its namespace says that it must be", () => {
+  const now = observeTable({}, { cluster: undefined });
+  const ready = tableStatusOf(now, plan(now)).conditions?.find(({ type }) => type === "Ready");
+  expect(ready?.message).toMatch(
+    /no PikaCluster demo in namespace team\. A PikaTable must be in the namespace .*deliverTo/,
+  );
+});
+
 test.each([{ leaders: "Together" }, { placement: { zones: ["a"] } }, { minInSyncReplicas: 1 }])(
   "a table's placement and minimum of followers are sent to the managers: %j",
   (spec) => {
