@@ -1,8 +1,10 @@
 /** `pika drain` and `pika retire`, which remove a node from a cluster. */
 
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import type { DrainPreview } from "../../../node/meta/api/insight-api.ts";
 import type { NodeReply, StatusReply, TableHolding } from "../../../node/meta/api/manager-api.ts";
 import type { DrainRequest, NodeStepReply, RetireRequest } from "../../../node/meta/api/node-steps-api.ts";
+import { formatCount } from "../output.ts";
 import { atEpoch, type StepDeps, untilAnswered } from "./at-epoch.ts";
 import { awaitMoves } from "./move-wait.ts";
 
@@ -10,11 +12,21 @@ export interface NodeStepSource {
   status(): Promise<StatusReply>;
   node(idOrName: string): Promise<NodeReply>;
   drain(idOrName: string, request: DrainRequest): Promise<NodeStepReply>;
+  previewDrain(idOrName: string): Promise<DrainPreview>;
   retire(idOrName: string, request: RetireRequest): Promise<NodeStepReply>;
 }
 
-/** `pika drain` tags its drains with this `owner`. The operator cancels only drains with its own tag, so it leaves these alone. */
-const OWNER = "cli";
+/**
+ * `pika drain` and the console tag their drains with this `owner`.
+ * The operator cancels only drains with its own tag, so it leaves these alone.
+ */
+export const DRAIN_OWNER = "cli";
+
+/** Says how many replicas a drain cannot move, and why, in one clause each. Empty if all can move. */
+export function explainKept({ replicas, kept, obstacles }: DrainPreview): string[] {
+  if (kept === 0) return [];
+  return [`${kept} of its ${formatCount(replicas, "replica")} cannot move now`, ...obstacles.map(({ text }) => text)];
+}
 
 /**
  * Runs `pika drain`. Errors of the manager client are passed on.
@@ -26,7 +38,7 @@ export async function runDrain(
   deps: StepDeps,
 ): Promise<void> {
   const { output } = deps;
-  const request = { isDraining: !options.isCancelled, owner: OWNER };
+  const request = { isDraining: !options.isCancelled, owner: DRAIN_OWNER };
   const { node } = await untilAnswered(deps, () =>
     atEpoch(source, (expectedEpoch) => source.drain(options.node, { ...request, expectedEpoch })),
   );
@@ -36,8 +48,11 @@ export async function runDrain(
   }
   output.line(`${node.name} is draining: it gets no new replicas`);
   if (node.replicas > 0) {
-    output.line(`it holds ${node.replicas} replicas and leads ${node.leads} slots; they move to other nodes:`);
+    const warnings = explainKept(await untilAnswered(deps, () => source.previewDrain(node.id)));
+    const held = `it holds ${formatCount(node.replicas, "replica")} and leads ${formatCount(node.leads, "slot")}`;
+    output.line(warnings.length === 0 ? `${held}; they move to other nodes:` : `${held}:`);
     output.table(["TABLE", "REPLICAS", "LEADS", "NOWHERE ELSE"], (node.tables ?? []).map(holdingRow));
+    for (const warning of warnings) output.line(`warning: ${warning}`);
     if (!options.waits) return;
     await untilEmpty(source, node, deps);
   }

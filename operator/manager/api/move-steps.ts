@@ -1,7 +1,9 @@
 /** The API calls that list, start and cancel replica moves. */
 
+import { present } from "../../../node/base/assert.ts";
 import type { CancelReply, MoveSlotRequest, MovesReply, ShownMove } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
+import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
 import { type ClusterState, findTable, withMoves } from "../core/cluster-state.ts";
 import { findSlots, type PlacedSlot } from "../core/slot-changes.ts";
 import { nodeOf, wantsTogether } from "../core/together.ts";
@@ -48,9 +50,13 @@ function describeRunningMove({ session, state }: Pick<Question, "session" | "sta
   };
 }
 
-/** The running moves, the moves that a rebalance would add, and their blockers. */
+/**
+ * The running moves, the moves that a rebalance would add, and their blockers.
+ * @param isStuck selects slots whose moves are left out, so that their replicas count as staying.
+ */
 export function describeMoves(
   question: Pick<Question, "session" | "state">,
+  isStuck: (slot: SlotAssignment) => boolean = () => false,
 ): Omit<MovesReply, "summary"> & Pick<MovePlan, "obstacles"> {
   const { state } = question;
   const { mover } = question.session;
@@ -75,16 +81,18 @@ export function describeMoves(
   for (const placed of findSlots(state, () => true)) {
     const { slot } = placed;
     const bytes = mover.progress.bytesOf(placed);
+    const isMoving = slot.move !== undefined && !isStuck(slot);
     for (const { id, node } of slot.replicas) {
       if (id !== slot.move?.to) count(node, "before", [1, bytes]);
-      if (id !== slot.move?.from) count(node, "after", [1, bytes]);
+      if (id !== (isMoving ? slot.move?.from : slot.move?.to)) count(node, "after", [1, bytes]);
     }
-    if (slot.move !== undefined) moves.push(describeRunningMove(question, placed));
+    if (isMoving) moves.push(describeRunningMove(question, placed));
   }
   const { moves: planned, obstacles } = planMoves(state, view);
   for (const move of planned) {
     const table = state.tables.get(move.table)?.table.name ?? "";
     for (let slot = move.slot; slot < move.slot + move.slotCount; slot++) {
+      if (isStuck(present(state.assignments.get(move.table)?.[slot], "a slot"))) continue;
       const bytes = view.loadsOf(move.table)?.bytes[slot] ?? 0;
       count(move.from, "after", [-1, -bytes]);
       count(move.to, "after", [1, bytes]);

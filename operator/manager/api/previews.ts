@@ -1,10 +1,16 @@
 /** Previews of a hand-over and of a drain. Each runs the real operation's pure planners on a state that is never committed. */
 
+import { present } from "../../../node/base/assert.ts";
+import { listSome } from "../../../node/base/text/list-some.ts";
 import type { DrainPreview, HandOverPreview } from "../../../node/meta/api/insight-api.ts";
+import type { Blocker } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
-import { findNode } from "../core/cluster-state.ts";
-import { slotsLedBy } from "../core/slot-changes.ts";
-import { nodeOf } from "../core/together.ts";
+import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
+import { countOf } from "../../diagnosis/wording.ts";
+import { lacksMajority } from "../consensus/core/majorities.ts";
+import { type ClusterState, findNode } from "../core/cluster-state.ts";
+import { findSlots, leaderNodeOf, type PlacedSlot, slotsLedBy } from "../core/slot-changes.ts";
+import { nodeOf, replicaOn } from "../core/together.ts";
 import { nameSuccessors, relieveNode } from "../failover/core/hand-overs.ts";
 import { drainNode } from "../moves/core/node-steps.ts";
 import type { Question } from "./answers.ts";
@@ -12,6 +18,7 @@ import { type ApiReply, answer, fault, refuseWhileSettling } from "./api-reply.t
 import { describeMoves } from "./move-steps.ts";
 
 const MAX_SHOWN_TABLES = 100;
+const MAX_SHOWN_SLOTS = 5;
 const MAX_BLOCKERS = 20;
 
 export function answerHandOverPreview({ session, state }: Question, idOrName: string): ApiReply {
@@ -53,8 +60,16 @@ export function answerDrainPreview(question: Question, idOrName: string): ApiRep
   if (!drained.ok) return fault(drained.fault.code, drained.fault.message);
   const refusal = refuseWhileSettling(question.session);
   if (refusal !== undefined) return refusal;
-  const name = findNode(state, idOrName)?.node.name ?? "";
-  const { obstacles, ...moves } = describeMoves({ session, state: drained.state });
+  const node = present(findNode(state, idOrName), "the drained node").node;
+  const { name } = node;
+  const view = session.mover.viewOf(drained.state);
+  // A move copies a slot from its leader, so the planner's move cannot begin without one.
+  const isStuck = (slot: SlotAssignment) => {
+    const leader = leaderNodeOf(slot);
+    return leader === undefined || !view.isUp(leader) || lacksMajority(slot, view);
+  };
+  const { obstacles, ...moves } = describeMoves({ session, state: drained.state }, isStuck);
+  const stuck = findSlots(state, (slot) => replicaOn(slot, node.id) !== undefined && isStuck(slot));
   const held = moves.nodes.find((node) => node.name === name);
   const isAboutIt = ({ nodes }: (typeof obstacles)[number]) => Number(nodes.includes(name));
   return answer({
@@ -62,6 +77,24 @@ export function answerDrainPreview(question: Question, idOrName: string): ApiRep
     node: name,
     replicas: held?.before.replicas ?? 0,
     kept: held?.after.replicas ?? 0,
-    obstacles: obstacles.toSorted((a, b) => isAboutIt(b) - isAboutIt(a)).slice(0, MAX_BLOCKERS),
+    obstacles: [...explainStuck(state, stuck, name), ...obstacles]
+      .sort((a, b) => isAboutIt(b) - isAboutIt(a))
+      .slice(0, MAX_BLOCKERS),
   } satisfies DrainPreview);
+}
+
+/** Names, by table, the slots that cannot leave `node` because they have no running leader. */
+function explainStuck(state: ClusterState, stuck: readonly PlacedSlot[], node: string): Blocker[] {
+  return [...Map.groupBy(stuck, ({ table }) => table)].map(([id, slots]) => {
+    const table = present(state.tables.get(id), "a table").table.name;
+    const numbers = listSome(
+      slots.map(({ index }) => `${index}`),
+      { max: MAX_SHOWN_SLOTS },
+    );
+    const why = slots.every(({ slot }) => slot.replicas.filter(({ id }) => id !== slot.move?.to).length === 1)
+      ? `the only copy is on ${node}, which is down: bring it back first`
+      : "no leader is there to copy from: `pika status` says what to do";
+    const text = `table ${table}: ${countOf(slots.length, "slot")} (${numbers}) cannot move, because ${why}`;
+    return { reason: "NodeAway", text, table, nodes: [node] };
+  });
 }

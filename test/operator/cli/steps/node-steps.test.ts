@@ -8,7 +8,7 @@ const clock = new SystemClock();
 const { signal } = new AbortController();
 const node = { id: "a".repeat(32), name: "demo-nodes-2", replicas: 0, leads: 0, tables: [] as object[] };
 
-function source(over: object = {}) {
+function source(over: object = {}, preview: object = { kept: 0 }) {
   const asked: unknown[] = [];
   const say = (verb: string) => async (name: string, request: object) => {
     asked.push([verb, name, request]);
@@ -18,6 +18,7 @@ function source(over: object = {}) {
     status: async () => ({ epoch: 7 }),
     node: async () => node,
     drain: say("drain"),
+    previewDrain: async () => preview,
     retire: say("retire"),
   };
   return { asked, source: answers as unknown as NodeStepSource };
@@ -41,6 +42,15 @@ test("drain lists the node's replicas by table", async () => {
       "TABLE   REPLICAS  LEADS  NOWHERE ELSE\n" +
       "orders  21        10     3\n",
   );
+});
+
+test("drain does not promise to move replicas that cannot move", async () => {
+  const preview = { replicas: 16, kept: 16, obstacles: [{ text: "table t: its only copy is down" }] };
+  const { output, text } = screen();
+  const options = { node: "demo-nodes-2", isCancelled: false, waits: false };
+  await runDrain(source({ replicas: 16 }, preview).source, options, { output, clock, signal });
+  expect(text()).not.toContain("they move");
+  expect(text()).toContain("warning: 16 of its 16 replicas cannot move now\nwarning: table t: its only copy is down\n");
 });
 
 test("the CLI prints the result of draining an empty node, of cancelling a drain, and of retiring a node", async () => {

@@ -51,3 +51,20 @@ test("the preview of a drain that cannot finish lists the blocker", async () => 
     obstacles: [{ reason: "TooFewNodes" }],
   });
 });
+
+test.each([false, true])(
+  "the drain preview names the only copies of a node that is down (moves have begun: %s)",
+  async (hasBegun) => {
+    const play = await ScriptedNodes.start(2, { replicas: 1 });
+    if (hasBegun) {
+      play.node(0).copying = { copiedBytes: 0 };
+      await play.post("/v1/nodes/demo-nodes-1/drain", { owner: "o" });
+      await play.pass(1000);
+    }
+    play.node(1).pulse = "gone";
+    await play.pass(10_000);
+    const preview = drainPreviewSchema.parse(await play.get("/v1/nodes/demo-nodes-1/drain/preview"));
+    expect(preview).toMatchObject({ replicas: 8, kept: 8, count: 0 });
+    expect(preview.obstacles[0]?.text).toMatch(/^table t: 8 slots .* the only copy is on demo-nodes-1, which is down/);
+  },
+);
