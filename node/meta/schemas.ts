@@ -44,8 +44,8 @@ export const hostSchema = z
   .regex(/^[0-9A-Za-z.:_[\]-]+$/, "must be a host name or an address");
 export const nodeNameSchema = z
   .string()
-  .min(1)
-  .max(253)
+  .min(1, "must not be empty")
+  .max(253, "must have at most 253 characters")
   .regex(/^[0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?$/, "must be letters, digits, '.', '_' and '-'");
 export const zoneSchema = z.string().max(63);
 export const urlSchema = z
@@ -55,8 +55,8 @@ export const urlSchema = z
 /** `admin` is the administrator's user name, so no table may have it. */
 export const tableNameSchema = z
   .string()
-  .min(1)
-  .max(63)
+  .min(1, "must not be empty")
+  .max(63, "must have at most 63 characters")
   .regex(/^[0-9A-Za-z]([0-9A-Za-z._-]*[0-9A-Za-z])?$/, "must be letters, digits, '.', '_' and '-'")
   .refine((name) => name !== "admin", "'admin' is reserved for the administrator");
 /** The error message for an invalid slot count of a table with hash distribution. */

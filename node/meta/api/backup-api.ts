@@ -34,8 +34,8 @@ const MAX_REASON_LENGTH = 64;
 /** A backup's name follows the rule for Kubernetes object names. It becomes part of an object key in the archive. */
 export const backupNameSchema = z
   .string()
-  .min(1)
-  .max(200)
+  .min(1, "must not be empty")
+  .max(200, "must have at most 200 characters")
   .regex(/^[0-9a-z]([0-9a-z.-]*[0-9a-z])?$/, "must be lower-case letters, digits, '.' and '-'");
 const backupIdSchema = z.string().regex(/^[0-9a-f-]{1,64}$/);
 /** A backup problem. `reason` is in CamelCase, for use in a Kubernetes condition. `message` gives the cause and the remedy. */
