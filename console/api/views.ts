@@ -117,7 +117,7 @@ export interface NodeView {
   /** Why the node is busy, such as `blocked for 4 s by LTRIM on table orders`. */
   readonly blockage: string | null;
   readonly isDraining: boolean;
-  /** True if the node has handed over its slots. It leads nothing until the hand-over is undone or the node restarts. */
+  /** True from a hand-over until it is undone or the node restarts. The node still leads the slots that no follower could take. */
   readonly areLeadersEvicted: boolean;
   readonly version: string;
   readonly engine: string | null;

@@ -2,7 +2,7 @@
 
 import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
 import type { EventsView, NodePageView, Overview, TableView } from "../api/views.ts";
-import { ActionDialog } from "./actions/action-dialog.tsx";
+import { ActionDialog, LateOutcomes } from "./actions/action-dialog.tsx";
 import { asked } from "./actions/buttons.tsx";
 import { ManifestDialog } from "./actions/manifest-dialog.tsx";
 import { capitalize } from "./core/format.ts";
@@ -78,6 +78,7 @@ export function App() {
         {state === "granted" && (
           <>
             <ConnectionBanner />
+            <LateOutcomes />
             <h1 class={parent ? "crumbs" : "unseen"}>
               {parent && <a href={parent.href}>{parent.label}</a>} {title}
             </h1>

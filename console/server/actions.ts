@@ -9,14 +9,15 @@ import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { StatusReply } from "../../node/meta/api/manager-api.ts";
 import { WARMING_LIMIT_MS } from "../../node/meta/api/warming-api.ts";
+import { withdrawLateBackup } from "../../operator/cli/backup/create-backup.ts";
 import { formatCount } from "../../operator/cli/output.ts";
 import { atEpoch } from "../../operator/cli/steps/at-epoch.ts";
-import { formatCommand, renderCommands } from "../../operator/diagnosis/commands.ts";
+import { DRAIN_OWNER } from "../../operator/cli/steps/node-steps.ts";
+import { formatCommand, isRemote, renderCommands } from "../../operator/diagnosis/commands.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import type { Action, Manifest, ManifestChange, Outcome, Preview } from "../api/views.ts";
 import { type ResourceName, writeNodeCount, writeTableChange } from "./core/manifests.ts";
 import {
-  DRAIN_OWNER,
   type Plan,
   planBackup,
   planCancel,
@@ -26,7 +27,7 @@ import {
   planUndoDrain,
   planUndoHandOver,
 } from "./core/plans.ts";
-import type { Target } from "./core/snapshot.ts";
+import { nameCluster, type Target } from "./core/snapshot.ts";
 import { Tickets } from "./tickets.ts";
 
 export const PREVIEW_LIFE_MS = 5 * 60_000;
@@ -113,7 +114,7 @@ export class Actions {
 
   /** Returns the YAML for a change, without applying it. @throws OperatingError `BadRequest`, or an error from the managers. */
   async writeManifest(change: ManifestChange): Promise<Manifest> {
-    const target = this.#target;
+    const target = await this.#nameTarget();
     if (change.kind === "nodes") return writeNodeCount(change.count, target);
     const table = await this.#managers.table(change.table);
     const resource = (await target.findResource?.(table.name)) ?? { name: table.name, namespace: target.namespace };
@@ -124,8 +125,13 @@ export class Actions {
     const status = await this.#managers.status();
     if (status.isSettling)
       throw new OperatingError("ManagerSettling", "a manager was just elected: try again in a few seconds");
-    const { plan, run } = await prepare(action, { managers: this.#managers, status, target: this.#target });
+    const { plan, run } = await prepare(action, { managers: this.#managers, status, target: await this.#nameTarget() });
     return { plan: { ...plan, effects: [...plan.effects, `cluster ${status.clusterId}`] }, run };
+  }
+
+  async #nameTarget(): Promise<ConsoleTarget> {
+    const target = this.#target;
+    return isRemote(target) ? { ...target, name: nameCluster(target, await this.#managers.nodes()) } : target;
   }
 }
 
@@ -156,12 +162,12 @@ async function prepare(action: Action, situation: Situation): Promise<Prepared> 
       const tables = action.tables && [...new Set(action.tables)];
       const backups = status.backup ? (await managers.backups()).backups : [];
       const run = async () => {
-        const { recordedMs } = await managers.createBackup({ id: randomUUID(), name, tables });
-        const later =
-          recordedMs === undefined ? "Later writes may get into it until it is ready" : "No later write gets into it";
-        return `Backup ${name} is requested. ${later}.`;
+        const { recordedMs, problem } = await managers.createBackup({ id: randomUUID(), name, tables });
+        if (recordedMs !== undefined) return `Backup ${name} is requested. No later write gets into it.`;
+        throw await withdrawLateBackup(managers, name, problem?.message ?? "the slots' leaders have not answered");
       };
-      return { plan: planBackup({ ...action, tables }, { status, backups }, target), run };
+      const facts = { status, backups, tables: await managers.tables() };
+      return { plan: planBackup({ ...action, tables }, facts, target), run };
     }
     default:
       return await prepareNodeAction(action, situation);
@@ -186,7 +192,7 @@ async function prepareNodeAction(
     case "handOver": {
       const plan = planHandOver(node, await managers.previewHandOver(id));
       const step = () => managers.handOver(id, { isRelieved: true, warmingMs: WARMING_LIMIT_MS });
-      return offer(plan, step, `${name} is handing over its slots.`);
+      return offer(plan, step, `${name} is handing over its slots. Do not stop it before it leads none.`);
     }
     case "undoHandOver": {
       const step = () => managers.handOver(id, { isRelieved: false });

@@ -5,6 +5,7 @@
 
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, OperatingError } from "../../node/base/errors.ts";
+import type { Finding } from "../../node/meta/api/findings-api.ts";
 import type {
   EventsReply,
   KeysReply,
@@ -34,8 +35,9 @@ import { HistoryBook } from "./core/history.ts";
 import { describeOutage, explainGaps, type Gap } from "./core/limitations.ts";
 import { viewNode } from "./core/node-page.ts";
 import { viewOverview, viewTable } from "./core/page-views.ts";
+import { listProcessProblems } from "./core/problems.ts";
 import { viewProposal } from "./core/range-views.ts";
-import type { ClusterReplies, Snapshot, Target } from "./core/snapshot.ts";
+import { type ClusterReplies, nameCluster, type Snapshot, type Target } from "./core/snapshot.ts";
 import { presentValueOf, type Reading, SharedRead } from "./shared-read.ts";
 
 /**
@@ -47,9 +49,17 @@ const STATE_MS = 900;
 const SAMPLES_MS = 2900;
 /** The managers' answers are cached for at most this many tables, and this many nodes. */
 const MAX_WATCHED = 16;
+const LATE_PROCESSES = "The check of the cluster's processes has not answered, so their problems may be missing.";
 
 interface Replies extends ClusterReplies {
   readonly retiredNames: readonly string[];
+}
+
+interface Observation {
+  /** Undefined if the managers have never answered. */
+  readonly snapshot: (Snapshot & Replies) | undefined;
+  readonly processFindings: readonly Finding[];
+  readonly frame: (...gaps: Gap[]) => Frame;
 }
 
 interface TableReads {
@@ -65,29 +75,40 @@ export interface ViewOptions {
   readonly cluster: ClusterInfo;
 }
 
+export interface ViewDeps {
+  readonly managers: ManagerClient;
+  readonly clock: Clock;
+  /** Lists the findings about the cluster's processes or pods, which the managers cannot see. */
+  readonly listFindings: () => Promise<readonly Finding[]>;
+}
+
 export class ClusterViews {
   readonly #options: ViewOptions;
   readonly #managers: ManagerClient;
   readonly #clock: Clock;
   readonly #replies: SharedRead<Replies>;
   readonly #live: SharedRead<LiveReply>;
+  readonly #processes: SharedRead<readonly Finding[]>;
   readonly #events: SharedRead<EventsReply>;
   readonly #tables = new Map<string, TableReads>();
   readonly #nodes = new Map<string, SharedRead<NodeReply>>();
   readonly #history = new HistoryBook();
 
-  constructor(options: ViewOptions, { managers, clock }: { readonly managers: ManagerClient; readonly clock: Clock }) {
+  constructor(options: ViewOptions, { managers, clock, listFindings }: ViewDeps) {
     this.#options = options;
     this.#managers = managers;
     this.#clock = clock;
     this.#replies = new SharedRead(() => askCluster(managers), STATE_MS, clock);
     this.#live = new SharedRead(() => managers.live(), LIVE_MS, clock);
+    this.#processes = new SharedRead(listFindings, SAMPLES_MS, clock);
     this.#events = new SharedRead(() => managers.events(), STATE_MS, clock);
   }
 
   async overview(): Promise<Overview> {
-    const { snapshot, frame } = await this.#observe();
-    return viewOverview(snapshot, { frame: frame(), history: this.#history.read() }, this.#options.target);
+    const { target } = this.#options;
+    const { snapshot, frame, processFindings } = await this.#observe();
+    const view = viewOverview(snapshot, { frame: frame(), history: this.#history.read() }, target);
+    return snapshot ? view : { ...view, problems: listProcessProblems(processFindings, target) };
   }
 
   /**
@@ -173,20 +194,30 @@ export class ClusterViews {
    * Reads the cluster's state, and adds a sample to the charts' history.
    * Every view calls this, so sampling continues whichever view is open.
    */
-  async #observe(): Promise<{ snapshot: (Snapshot & Replies) | undefined; frame: (...gaps: Gap[]) => Frame }> {
+  async #observe(): Promise<Observation> {
     const { target, cluster } = this.#options;
-    const [replies, live] = await Promise.all([this.#replies.read(), this.#live.read()]);
+    const [replies, live, processes] = await Promise.all([
+      this.#replies.read(),
+      this.#live.read(),
+      this.#processes.read(),
+    ]);
+    const processFindings = processes.last?.value ?? [];
     const { last, failure } = replies;
     const nowMs = this.#clock.wallMs();
-    const snapshot = last && { ...last.value, live: failure ? live.last?.value : presentValueOf(live) };
+    const snapshot = last && {
+      ...last.value,
+      processFindings,
+      live: failure ? live.last?.value : presentValueOf(live),
+    };
     if (snapshot && !failure) this.#history.add(snapshot, nowMs);
     const outage = failure ? describeOutage(failure, last?.atMs, target) : null;
     const frame = (...gaps: Gap[]): Frame => {
       const limitations = outage ? [] : explainGaps([gapOf("latency and traffic by table", live), ...gaps]);
       if (snapshot?.tables.some(({ isCountPartial }) => isCountPartial)) limitations.push(`${PARTIAL_COUNT_NOTE}.`);
-      return { nowMs, cluster, outage, limitations };
+      if (processes.failure) limitations.push(LATE_PROCESSES);
+      return { nowMs, cluster: { ...cluster, name: nameCluster(target, snapshot?.nodes ?? []) }, outage, limitations };
     };
-    return { snapshot, frame };
+    return { snapshot, processFindings, frame };
   }
 
   #readsOf(name: string): TableReads {

@@ -12,6 +12,7 @@ import type { ContentfulStatusCode } from "hono/utils/http-status";
 import type { ZodType } from "zod";
 import { decodeJson, decodeWith } from "../../node/base/decode.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import { escapeControls } from "../../node/base/text/escape-controls.ts";
 import { nodeNameSchema, tableNameSchema } from "../../node/meta/schemas.ts";
 import { renderCommands } from "../../operator/diagnosis/commands.ts";
 import type { Refusal, SessionReply } from "../api/views.ts";
@@ -122,8 +123,15 @@ export function createApp(deps: AppDeps): Hono {
   );
   app.post("/api/actions/confirm", async (context) => {
     const { confirmation } = await readBody(context, confirmationSchema);
-    const outcome = await actions.confirm(confirmation, sessionOf(context));
-    views.expire();
+    const outcome = await actions
+      .confirm(confirmation, sessionOf(context))
+      .catch((error: unknown) => {
+        // The tab may have been closed meanwhile, so the terminal gets failures too.
+        if (error instanceof OperatingError)
+          deps.report(escapeControls(`An action has failed: ${renderCommands(error.message, deps.target)}`));
+        throw error;
+      })
+      .finally(() => views.expire());
     deps.report(outcome.message);
     return context.json(outcome);
   });

@@ -8,13 +8,13 @@ import type { Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { createInterface } from "node:readline";
 import { getRequestListener } from "@hono/node-server";
-import { aborted, type Clock } from "../../node/base/clock.ts";
+import { aborted } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { createServer } from "../../node/base/network/node-http.ts";
 import type { Output } from "../../operator/cli/output.ts";
 import type { ManagerClient } from "../../operator/manager/api/client.ts";
 import { Actions, type ConsoleTarget } from "./actions.ts";
-import { ClusterViews } from "./cluster-views.ts";
+import { ClusterViews, type ViewDeps } from "./cluster-views.ts";
 import { createApp } from "./console-app.ts";
 import { loadPage } from "./page-files.ts";
 import { Tickets } from "./tickets.ts";
@@ -27,11 +27,10 @@ export interface ConsoleOptions {
   readonly target: ConsoleTarget;
 }
 
-export interface ConsoleDeps {
+export interface ConsoleDeps extends ViewDeps {
   /** The caller must close this client. */
   readonly managers: ManagerClient;
   readonly output: Output;
-  readonly clock: Clock;
   readonly signal: AbortSignal;
   /**
    * The terminal's input. Pressing Enter prints a new login link.

@@ -37,6 +37,19 @@ export const dataDir = (): Option =>
 export const clusterName = (): Option =>
   new Option("--cluster <name>", "name of a local cluster; required if several are running");
 
+/** Adds `--cluster` to a verb, unless it has that option. Suggested commands select their cluster with it, whatever the verb. */
+export function addClusterName(command: Command, help: string): Command {
+  return command.options.some(({ long }) => long === "--cluster") ? command : command.option("--cluster <name>", help);
+}
+
+/** Returns the cluster that a verb's argument `name` or its `--cluster` names. It is a usage error if they differ. */
+export function readClusterName(name: string | undefined, command: Command): string | undefined {
+  const { cluster } = command.optsWithGlobals<{ cluster?: string }>();
+  if (name !== undefined && cluster !== undefined && name !== cluster)
+    command.error(`error: two clusters are named, ${name} and ${cluster}`);
+  return name ?? cluster;
+}
+
 export function addClusterOptions(command: Command): Command {
   return command
     .addOption(dataDir())

@@ -6,7 +6,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { TypedTime } from "../../node/base/text/typed-time.ts";
 import type { ManagerClient } from "../manager/api/client.ts";
-import type { ClusterDescription, ClusterFinder, Stdio } from "./cluster-finder.ts";
+import type { ClusterDescription, ClusterFinder, FoundCluster, Stdio } from "./cluster-finder.ts";
 import { type ClusterVerbDeps, outputFormat } from "./cluster-verbs.ts";
 import { LOG_LEVELS, LOG_ROLES, type LogLevel } from "./logs/log-source.ts";
 import { parseTimeOption } from "./time-option.ts";
@@ -19,11 +19,15 @@ export interface ConsoleOptions {
   readonly target: ClusterDescription;
 }
 
+interface ConsoleAccess extends ClusterVerbDeps, Pick<FoundCluster, "listFindings"> {
+  readonly managers: ManagerClient;
+}
+
 export interface InspectionDeps extends ClusterVerbDeps {
   readonly version: string;
   readonly stdio: Stdio;
   /** Runs the web console until the signal aborts. */
-  readonly runConsole: (options: ConsoleOptions, deps: ClusterVerbDeps & { managers: ManagerClient }) => Promise<void>;
+  readonly runConsole: (options: ConsoleOptions, deps: ConsoleAccess) => Promise<void>;
 }
 
 interface PromptFlags {
@@ -77,7 +81,10 @@ function addConsole(program: Command, finder: ClusterFinder, deps: InspectionDep
       const managers = await cluster.connectManagers();
       const options = { port: flags.port, isReadOnly: flags.readOnly, version: deps.version };
       await deps
-        .runConsole({ ...options, target: cluster.describe() }, { ...deps, managers })
+        .runConsole(
+          { ...options, target: cluster.describe() },
+          { ...deps, managers, listFindings: () => cluster.listFindings() },
+        )
         .finally(() => managers.close());
     });
 }

@@ -25,13 +25,21 @@ const PLUGIN_VERBS: readonly string[] = ["restart", "lost-writes", "import", "ex
 /**
  * Rewrites the commands in `text` that act on a cluster, so that they use `target.program` and `target.flags`.
  * Other commands, such as `pika up` or `pika backup run`, stay as they are.
+ * A command that cannot reach the cluster through `--manager` gets a note that says where to run it.
  */
 export function renderCommands(text: string, target: CommandTarget): string {
   const verbs = [...CLUSTER_VERBS, ...(target.program === "pika" ? [] : PLUGIN_VERBS)];
-  if (!target.flags.includes("--manager")) verbs.push(...LOCAL_VERBS);
-  return text.replaceAll(/`pika ([^`\n]+)`/g, (whole, line: string) =>
-    verbs.some((verb) => `${line} `.startsWith(`${verb} `)) ? `\`${formatCommand(target, line)}\`` : whole,
-  );
+  return text.replaceAll(/`pika ([^`\n]+)`/g, (whole, line: string) => {
+    const matches = (verb: string) => `${line} `.startsWith(`${verb} `);
+    const isLocal = LOCAL_VERBS.some(matches);
+    if (isLocal && isRemote(target)) return `${whole} (where the cluster runs)`;
+    return isLocal || verbs.some(matches) ? `\`${formatCommand(target, line)}\`` : whole;
+  });
+}
+
+/** Whether the cluster is reached only through its managers, so that its processes and files are out of reach. */
+export function isRemote({ flags }: CommandTarget): boolean {
+  return flags.includes("--manager");
 }
 
 /**

@@ -17,6 +17,8 @@ export interface ReasonRow {
   readonly condition?: string;
   /** If true, `pika up` and `pika apply` print the finding as a note. */
   readonly isNote?: true;
+  /** If true, every rolling update causes the finding, so it never sets `Degraded`, even as a warning. */
+  readonly isRoutine?: true;
   /** The manual page for this reason, as a path relative to docs/. */
   readonly manual: string;
   readonly meaning: string;
@@ -470,8 +472,8 @@ const ROWS = {
     meaning: "The table is changing to the mode that `replication` and `consistency` of its spec ask for.",
   },
 
-  // The following reasons do not come from a manager. `pika status` derives them from a local cluster's files or from Kubernetes,
-  // and lists them after the manager's findings.
+  // The following reasons do not come from a manager. `pika status` and the console derive them from a local cluster's files or
+  // from Kubernetes, and list them after the manager's findings.
   RestoreProcessFailed: {
     severity: "error",
     about: "cluster",
@@ -482,31 +484,33 @@ const ROWS = {
     severity: "warning",
     about: "cluster",
     manual: "operations/troubleshoot.md#pods-do-not-start",
-    meaning: "A pod of the cluster is not ready. Only `kubectl pika status` reports it.",
+    meaning: "A pod of the cluster is not ready. Only `kubectl pika` reports it.",
   },
   PodsBlocked: {
     severity: "error",
     about: "cluster",
     manual: "operations/troubleshoot.md#pods-do-not-start",
-    meaning: "Kubernetes would not create a pod of the cluster, or its claim. Only `kubectl pika status` reports it.",
+    meaning: "Kubernetes would not create a pod of the cluster, or its claim. Only `kubectl pika` reports it.",
   },
   ClusterNotReady: {
     severity: "warning",
     about: "cluster",
     manual: "operations/troubleshoot.md#first-steps",
-    meaning: "The PikaCluster's condition `Ready` is not true. Only `kubectl pika status` reports it.",
+    meaning: "The PikaCluster's condition `Ready` is not true. Only `kubectl pika` reports it.",
   },
   LostWritesSaved: {
     severity: "warning",
     about: "cluster",
     manual: "operations/failover.md#recovering-lost-writes",
-    meaning: "A node of a local cluster has saved writes that were lost in a failover.",
+    meaning:
+      "A node has saved writes that were lost in a failover. A local cluster shows it until the files are deleted, and others for an hour.",
   },
   ProcessRestarted: {
     severity: "info",
     about: "cluster",
     manual: "operations/local.md#a-process-was-restarted",
-    meaning: "A process of a local cluster exited unexpectedly, and `pika up` restarted it.",
+    meaning:
+      "A process of a local cluster exited unexpectedly, and `pika up` restarted it. It is a warning while the process keeps crashing.",
   },
   DataQuarantined: {
     severity: "info",
@@ -546,7 +550,9 @@ const ROWS = {
     severity: "info",
     about: "node",
     manual: "operations/failover.md#changing-leaders-by-hand",
-    meaning: "A node has handed over its slots, and leads none until it restarts.",
+    isRoutine: true,
+    meaning:
+      "A node hands over its slots, and gets none until it restarts. It is a warning while the node still leads slots, and so is not safe to stop.",
   },
   TooFewMachines: {
     severity: "info",

@@ -160,6 +160,7 @@ function describeUnreadyPod(pod: Pod): Finding {
     title: `Pod ${name} is not ready`,
     text: `pod ${name} is not ready: ${describePod(pod)}`,
     remedy: `check its events, and its log with \`pika logs ${name}\``,
+    nodes: roleOf(pod) === "node" ? [name] : [],
   });
 }
 

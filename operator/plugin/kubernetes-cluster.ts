@@ -18,12 +18,21 @@ import {
   type ServedCertificate,
 } from "../cli/prompt/table-login.ts";
 import type { ReportPart } from "../cli/report/report-part.ts";
+import { makeFinding } from "../diagnosis/finding.ts";
 import { ManagerClient } from "../manager/api/client.ts";
 import type { HostAndPort } from "../redis/address.ts";
 import { PORTS, secretNames } from "../resources/child-names.ts";
 import { ADMIN_KEY } from "../resources/configuration.ts";
 import type { ClusterLink } from "./cluster-link.ts";
-import { conditionOf, listClusterFindings, type Pod, rankPods, tableNameOf } from "./cluster-objects.ts";
+import {
+  type ClusterObject,
+  conditionOf,
+  listClusterFindings,
+  type Pod,
+  rankPods,
+  tableNameOf,
+} from "./cluster-objects.ts";
+import { CLUSTERS } from "./find-cluster.ts";
 import { listScopeWords } from "./kube-scope.ts";
 import { readManagerCredential } from "./manager-credential.ts";
 import { PodLogs } from "./pod-logs.ts";
@@ -88,7 +97,16 @@ export class KubernetesCluster implements FoundCluster {
   }
 
   async listFindings(): Promise<readonly Finding[]> {
-    return listClusterFindings(this.link.object, await this.link.listPods().catch(() => []));
+    const { link } = this;
+    try {
+      // Read the PikaCluster again, because the console asks for hours after `link.object` was read.
+      const [object, pods] = await inOrder([link.kubectl.get<ClusterObject>(CLUSTERS, link.name), link.listPods()]);
+      return listClusterFindings(object, pods);
+    } catch (error) {
+      if (!(error instanceof OperatingError)) throw error;
+      const text = `the PikaCluster and its pods cannot be checked: ${error.message}`;
+      return [makeFinding("PodNotReady", { title: "The pods cannot be checked", text })];
+    }
   }
 
   /**

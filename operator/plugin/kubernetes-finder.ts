@@ -2,6 +2,7 @@
 
 import type { Command } from "commander";
 import type { ClusterFinder } from "../cli/cluster-finder.ts";
+import { addClusterName, readClusterName } from "../cli/cluster-flags.ts";
 import type { NameLookup } from "../cli/completion/complete-line.ts";
 import { ClusterLink } from "./cluster-link.ts";
 import { type NamedObject, tableNameOf } from "./cluster-objects.ts";
@@ -28,17 +29,14 @@ export class KubernetesFinder implements ClusterFinder {
    * kubectl's flags, such as `--namespace`, are not added here, because they are global options of `kubectl pika`.
    */
   addOptions(command: Command): Command {
-    const hasName = command.options.some(({ long }) => long === "--cluster");
-    return hasName ? command : command.option("--cluster <name>", this.nameHelp);
+    return addClusterName(command, this.nameHelp);
   }
 
   async find(name: string | undefined, command: Command): Promise<KubernetesCluster> {
-    const { cluster, ...scope } = command.optsWithGlobals<KubeScope & { cluster?: string }>();
-    if (name !== undefined && cluster !== undefined && name !== cluster)
-      command.error(`error: two clusters are named, ${name} and ${cluster}`);
+    const { cluster: _, ...scope } = command.optsWithGlobals<KubeScope & { cluster?: string }>();
     const kubectl = new Kubectl(scope, this.#deps);
     this.#kubectl = kubectl;
-    const object = await findCluster(kubectl, name ?? cluster);
+    const object = await findCluster(kubectl, readClusterName(name, command));
     this.#found = new KubernetesCluster(new ClusterLink(object, kubectl, this.#deps.clock));
     return this.#found;
   }

@@ -2,9 +2,11 @@
 
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import type { Browser, Locator, Page } from "playwright-core";
+import { join } from "node:path";
+import type { Browser, Locator, Page, Route } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
 import { LACKS_BROWSER, launchBrowser } from "../console/browser.ts";
 import { ConsoleGround, cardOf, nodeRowOf } from "../console/console-ground.ts";
@@ -258,7 +260,48 @@ describe.runIf(canRun("browser tests of the console", LACKS_BROWSER))("the conso
     await waitFor(() => isFocused(dialog.getByRole("button", { name: "Done" })));
     await page.keyboard.press("Enter");
     expect(await evictedNodes()).toEqual(["shop-nodes-0"]);
-    await nodeRowOf(page, "shop-nodes-0", /leaders evicted/).waitFor();
+    // The node keeps the only replica of `media`, if it has that.
+    await nodeRowOf(page, "shop-nodes-0", /leaders evicted|not safe to stop/).waitFor();
+  });
+
+  test("reports an action that fails after its dialog was closed, and warns of a node that keeps slots", async () => {
+    await visit("");
+    const dialog = page.getByRole("dialog");
+    const handOver = (node: string, isRelieved: boolean) =>
+      ground.cluster.askManagers((client) => client.handOver(node, { isRelieved }));
+    await cardOf(page, "Nodes").getByRole("button", { name: "Hand over shop-nodes-1" }).click();
+    const held = Promise.withResolvers<Route>();
+    await page.route("**/api/actions/confirm", held.resolve, { times: 1 });
+    await dialog.getByRole("button", { name: "Hand over", disabled: false }).click();
+    const confirmation = await held.promise;
+    // A browser does this at the second Escape.
+    await page.evaluate(`document.querySelector("dialog").close()`);
+    await dialog.waitFor({ state: "detached" });
+    for (const node of ["shop-nodes-1", "shop-nodes-2"]) await handOver(node, true);
+    await confirmation.continue();
+    const failure = page.getByRole("alert").filter({ hasText: "so nothing was done" });
+    await failure.waitFor();
+    await cardOf(page, "Health")
+      .getByRole("listitem")
+      .getByText(/: shop-nodes-2 is not safe to stop$/)
+      .waitFor();
+    await failure.getByRole("button", { name: "Dismiss" }).click();
+    await failure.waitFor({ state: "detached" });
+    for (const node of ["shop-nodes-1", "shop-nodes-2"]) await handOver(node, false);
+    await waitFor(async () => (await ground.cluster.askManagers((client) => client.node("shop-nodes-2"))).leads > 1);
+    expect(faults.splice(0)).toEqual([expect.stringContaining("409")]);
+  });
+
+  test("warns of a node's lost writes as `pika status` does, until their files are deleted", async () => {
+    const folder = join(ground.cluster.dataOf("node-1"), "lost-writes");
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(join(folder, "default-3-7-120.log"), "");
+    const problem = cardOf(page, "Health").getByRole("listitem").filter({ hasText: "lost in a failover" });
+    const command = await problem.locator("code").textContent();
+    expect(command).toBe(`pika lost-writes ${folder}`);
+    expect((await ground.cluster.pika("status")).stdout).toContain(`\`${command}\``);
+    rmSync(join(folder, "default-3-7-120.log"));
+    await problem.waitFor({ state: "detached" });
   });
 
   test("shows a move's progress", async () => {

@@ -3,8 +3,9 @@
  * Only the preview on the screen can be confirmed.
  */
 
-import { useState } from "preact/hooks";
-import type { Action, Outcome, Preview } from "../../api/views.ts";
+import { signal } from "@preact/signals";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { Action, Outcome, Preview, Refusal } from "../../api/views.ts";
 import { Notice, Prose } from "../parts/elements.tsx";
 import { frame } from "../state/polling.ts";
 import { DISCONNECTED, type Reply, request } from "../state/server.ts";
@@ -17,10 +18,48 @@ function suggestName(): string {
   return `manual-${time.slice(0, 19).replace(/[-:]/g, "").replace("T", "-")}`;
 }
 
+/** The outcomes that arrived after their dialog was closed. A browser closes even a busy dialog at the second Escape. */
+const lateOutcomes = signal<readonly { readonly title: string; readonly reply: Reply<Outcome> }[]>([]);
+
+/** Shows each late outcome until the user dismisses it. */
+export function LateOutcomes() {
+  const dismiss = (index: number) => {
+    lateOutcomes.value = lateOutcomes.value.toSpliced(index, 1);
+  };
+  return (
+    <>
+      {lateOutcomes.value.map(({ title, reply }, index) => (
+        <Notice key={index} level={reply.refusal ? "error" : "ok"}>
+          <b>{title}:</b> {reply.refusal ? <Failure refusal={reply.refusal} /> : <Prose text={reply.value.message} />}{" "}
+          <button type="button" class="link" onClick={() => dismiss(index)}>
+            Dismiss
+          </button>
+        </Notice>
+      ))}
+    </>
+  );
+}
+
+function Failure({ refusal }: { refusal: Refusal }) {
+  return (
+    <>
+      <Prose text={refusal.error} />
+      {refusal.code === DISCONNECTED && " The action may have started. Check the events before you repeat it."}
+    </>
+  );
+}
+
 export function ActionDialog({ action }: { action: Action }) {
   const [name, setName] = useState(suggestName);
   const [attempt, setAttempt] = useState(0);
   const [outcome, setOutcome] = useState<Reply<Outcome> | "pending" | null>(null);
+  const isOpen = useRef(true);
+  useLayoutEffect(
+    () => () => {
+      isOpen.current = false;
+    },
+    [],
+  );
   const body = action.kind === "backUp" ? { ...action, name } : action;
   const { reply, isCurrent } = useAnswer<Preview>("/api/actions/preview", body, attempt);
   const preview = reply === null || reply.refusal ? null : reply.value;
@@ -40,6 +79,11 @@ export function ActionDialog({ action }: { action: Action }) {
     if (confirmation === null) return;
     setOutcome("pending");
     const answer = await request<Outcome>("/api/actions/confirm", { confirmation });
+    if (!isOpen.current) {
+      lateOutcomes.value = [...lateOutcomes.value, { title, reply: answer }];
+      scrollTo(0, 0);
+      return;
+    }
     setOutcome(answer);
     if (answer.refusal) setAttempt(attempt + 1);
   };
@@ -54,8 +98,7 @@ export function ActionDialog({ action }: { action: Action }) {
       {action.kind === "backUp" && <Field label="Name of the backup" value={name} onChange={setName} />}
       {failure && (
         <Notice level="error">
-          <Prose text={failure.error} />
-          {failure.code === DISCONNECTED && " The action may have started. Check the events before you repeat it."}
+          <Failure refusal={failure} />
         </Notice>
       )}
       {reply === null && <p class="muted">Preparing the preview…</p>}

@@ -16,7 +16,7 @@ const COPIED_MS = 2000;
 export function Dialog(props: {
   title: string;
   closeLabel: string;
-  /** True while an action is in flight. The dialog then cannot be closed, because that would hide the outcome. */
+  /** True while an action is in flight. The dialog then resists closing, so that the user waits for the outcome. */
   isBusy?: boolean;
   button?: ComponentChildren;
   children: ComponentChildren;

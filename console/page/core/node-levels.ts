@@ -20,3 +20,8 @@ export function judgeMemory({ memoryBytes, memoryLimitBytes }: NodeView): Severi
   const share = memoryLimitBytes ? (memoryBytes ?? 0) / memoryLimitBytes : 0;
   return share <= 0.95 ? "info" : share < 1 ? "warning" : "error";
 }
+
+/** Labels a node whose hand-over was requested. */
+export function describeHandOver({ leads }: Pick<NodeView, "leads">): string {
+  return leads > 0 ? "not safe to stop" : "leaders evicted";
+}

@@ -11,7 +11,7 @@ import {
   formatWhole,
   NOT_REPORTED,
 } from "../core/format.ts";
-import { CONDITION_LEVELS, judgeDisk, judgeMemory } from "../core/node-levels.ts";
+import { CONDITION_LEVELS, describeHandOver, judgeDisk, judgeMemory } from "../core/node-levels.ts";
 import { eventsLink, tableLink } from "../core/route.ts";
 import { EventList } from "../events/event-list.tsx";
 import { Charts } from "../parts/charts.tsx";
@@ -94,7 +94,7 @@ function Details({ node }: { node: NodeView }) {
     <>
       <Badge level={CONDITION_LEVELS[node.condition]} text={node.condition} />
       {node.isDraining && <span class="chip">draining</span>}
-      {node.areLeadersEvicted && <span class="chip">leaders evicted</span>}
+      {node.areLeadersEvicted && <span class="chip">{describeHandOver(node)}</span>}
     </>
   );
   return (

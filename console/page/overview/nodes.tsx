@@ -4,7 +4,7 @@ import type { ComponentChildren } from "preact";
 import type { NodeView, Severity } from "../../api/views.ts";
 import { ManifestButton } from "../actions/buttons.tsx";
 import { formatBytes, formatCount, formatLatency, formatShare, formatWhole } from "../core/format.ts";
-import { CONDITION_LEVELS, judgeDisk, judgeMemory } from "../core/node-levels.ts";
+import { CONDITION_LEVELS, describeHandOver, judgeDisk, judgeMemory } from "../core/node-levels.ts";
 import { NodeActions } from "../node/node-actions.tsx";
 import { Badge, Bar, Card, Empty } from "../parts/elements.tsx";
 import { Icon } from "../parts/icon.tsx";
@@ -106,7 +106,7 @@ function NodeRow({ node, place }: { node: NodeView; place: ComponentChildren }) 
       <td data-label="State" title={node.blockage ?? undefined}>
         <Badge level={level} text={node.condition} />
         {node.isDraining && <p class="muted fine">draining</p>}
-        {node.areLeadersEvicted && <p class="muted fine">leaders evicted</p>}
+        {node.areLeadersEvicted && <p class="muted fine">{describeHandOver(node)}</p>}
       </td>
       {FIGURES.map(({ title, className, of }) => (
         <td key={title} class={className} data-label={title}>

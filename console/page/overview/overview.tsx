@@ -26,7 +26,7 @@ function factsOf(view: Overview): string[] {
 export function OverviewPage({ view }: { view: Overview }) {
   // If the managers have never answered, show only the health. Empty lists would suggest a cluster without nodes or tables.
   if (view.outage?.lastAnswerMs === null)
-    return <HealthPanel health={view.health} problems={[]} facts={[]} tools={null} />;
+    return <HealthPanel health={view.health} problems={view.problems} facts={[]} tools={null} />;
   const tools = (
     <>
       <ActionButton action={{ kind: "rebalance" }} />

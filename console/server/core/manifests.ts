@@ -16,6 +16,7 @@ import { clusterSpec } from "../../../operator/api/v1alpha1/pika-cluster.ts";
 import { type PikaTable, tableSpec } from "../../../operator/api/v1alpha1/pika-table.ts";
 import { TABLE_MODES, TWO_REPLICAS_FAULT } from "../../../operator/api/v1alpha1/table/consistency.ts";
 import { CONFIRM_EVICTION, findQuotaHold } from "../../../operator/api/v1alpha1/table/eviction-guard.ts";
+import { isRemote } from "../../../operator/diagnosis/commands.ts";
 import type { Manifest, ManifestChange } from "../../api/views.ts";
 import type { Target } from "./snapshot.ts";
 
@@ -125,8 +126,8 @@ interface Resource {
   readonly spec: object;
 }
 
-function writePart(part: Resource, { program }: Target): Manifest {
-  const apply = program === "pika" ? "run `pika apply -f FILE`" : "commit or apply it";
+function writePart(part: Resource, target: Target): Manifest {
+  const apply = target.program === "pika" && !isRemote(target) ? "run `pika apply -f FILE`" : "commit or apply it";
   return {
     advice: `Set this in the manifest of ${part.kind} ${part.resource.name}, then ${apply}.`,
     yaml: PART_WARNING + toYaml(part),

@@ -8,11 +8,13 @@ import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { andMore } from "../../../node/base/text/list-some.ts";
 import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
 import type { DrainPreview, HandOverPreview } from "../../../node/meta/api/insight-api.ts";
-import type { NodeReply, StatusReply } from "../../../node/meta/api/manager-api.ts";
+import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { CancelReply, MovesReply } from "../../../node/meta/api/moves-api.ts";
 import { REPLACEMENT_OWNER } from "../../../node/meta/api/replacement-api.ts";
 import { formatCount } from "../../../operator/cli/output.ts";
+import { DRAIN_OWNER, explainKept } from "../../../operator/cli/steps/node-steps.ts";
 import { joinNames } from "../../../operator/diagnosis/wording.ts";
+import { findFirstCopy } from "../../../operator/manager/backup/core/backup-moments.ts";
 import type { Action, Manifest } from "../../api/views.ts";
 import { writeBackup, writeNodeCount } from "./manifests.ts";
 import type { Target } from "./snapshot.ts";
@@ -30,9 +32,6 @@ export interface Plan {
   readonly manifest?: Manifest | undefined;
 }
 
-/** Each drain records who started it. This value marks a drain that a person started, in the console or with `pika drain`. */
-export const DRAIN_OWNER = "cli";
-
 const MAX_ROUTES = 30;
 const NO_RESOURCE =
   "Confirming here creates no PikaBackup, so retention removes this backup in time. The command and the YAML create one.";
@@ -44,16 +43,17 @@ export function planHandOver(node: NodeReply, preview: HandOverPreview): Plan {
   const { name } = node;
   const { leads, kept, successors, tables } = preview;
   const keeping = tables.filter((table) => table.kept > 0).map(({ table }) => table);
-  const stuck = `No follower can take ${formatCount(kept, "slot")} of ${joinNames(keeping)} now. They pause if ${name} stops.`;
+  const stuck = `No follower can take ${formatCount(kept, "slot")} of ${joinNames(keeping)} now. They pause if ${name} stops, so it will not be safe to stop.`;
+  const ending = kept === 0 ? "then leads nothing" : "gets no further slots";
   return {
     title: `Hand over the slots of ${name}`,
-    summary: `${name} leads ${formatCount(leads, "slot")}. Followers take them over without losing a write. Their caches may be warmed first, for up to a minute. ${name} then leads nothing until it restarts or you undo this.`,
+    summary: `${name} leads ${formatCount(leads, "slot")}. Followers take them over without losing a write. Their caches may be warmed first, for up to a minute. ${name} ${ending} until it restarts or you undo this.`,
     verb: `handover ${name}`,
     steps: successors.map((successor) => `${name} → ${successor.node}: ${formatCount(successor.slots, "leader")}`),
     warnings: when(kept > 0 && kept < leads, stuck),
     blockers: node.isAlive
       ? [
-          ...when(node.isRelieved, `Leaders are already evicted from ${name}.`),
+          ...when(node.isRelieved, `The hand-over of ${name} is already requested.`),
           ...when(kept > 0 && kept === leads, stuck),
         ]
       : [`${name} is down and cannot hand over: use \`pika failover ${name}\`.`],
@@ -80,16 +80,16 @@ export function planDrain(
   target: Target,
 ): Plan {
   const { name } = node;
-  const { replicas, kept, obstacles } = preview;
-  const reasons = obstacles.map(({ text }) => toSentence(text));
-  const stuck = kept === 0 ? [] : [`${kept} of its ${formatCount(replicas, "replica")} cannot move now.`, ...reasons];
+  const { replicas, kept } = preview;
+  const stuck = explainKept(preview).map(toSentence);
   const isHopeless = kept === replicas;
+  const moving = kept === 0 ? "They move" : `${isHopeless ? "None" : replicas - kept} of them can move`;
   const { desired } = status.nodes;
   const advice =
     "To shrink the cluster for good, lower the number of nodes instead. That chooses, drains and removes a node.";
   return {
     title: `Drain ${name}`,
-    summary: `${name} holds ${formatCount(replicas, "replica")}. They move to other nodes, and it gets no new ones. ${sumUp(preview)}`,
+    summary: `${name} holds ${formatCount(replicas, "replica")}. ${moving} to other nodes, and it gets no new ones. ${sumUp(preview)}`,
     verb: `drain ${name}`,
     steps: listMoves(preview),
     warnings: isHopeless ? [] : stuck,
@@ -145,19 +145,35 @@ export function planCancel(moves: MovesReply, preview: CancelReply): Plan {
   };
 }
 
+interface BackupFacts {
+  readonly status: StatusReply;
+  readonly backups: readonly NamedBackup[];
+  readonly tables: readonly TableReply[];
+}
+
 export function planBackup(
   { name, tables }: Extract<Action, { kind: "backUp" }>,
-  { status: { backup }, backups }: { readonly status: StatusReply; readonly backups: readonly NamedBackup[] },
+  { status: { backup }, backups, tables: all }: BackupFacts,
   target: Target,
 ): Plan {
   const archived = backup?.tables.map((table) => table.name) ?? [];
   const included = tables ?? archived;
   const missing = included.filter((table) => !archived.includes(table));
   const isTaken = backups.some((one) => one.name === name && (one.isHeld || one.state !== "failed"));
+  const chosen = all.filter((table) => included.includes(table.name));
+  const unled = chosen.filter(({ slots }) => slots.withLeader < slots.total);
+  const unledCount = unled.reduce((sum, { slots }) => sum + slots.total - slots.withLeader, 0);
+  const firstCopy = findFirstCopy(chosen, backup);
+  const noMoment = "The present moment cannot be recorded, because";
   const blockers = [
     ...when(included.length === 0, "No table is archived: check spec.backup.tables."),
     ...when(missing.length > 0, `Not archived: ${joinNames(missing)}. Check spec.backup.tables.`),
     ...when(isTaken, `Backup ${name} exists already: choose another name.`),
+    ...when(
+      unledCount > 0,
+      `${noMoment} no leader serves ${formatCount(unledCount, "slot")} of ${joinNames(unled.map((table) => table.name))}. \`pika status\` says what to do.`,
+    ),
+    ...when(firstCopy, `${noMoment} ${firstCopy?.message}. Try again when that copy is done.`),
   ];
   return {
     title: `Back up as ${name}`,

@@ -3,7 +3,9 @@
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { renderCommands } from "../../../operator/diagnosis/commands.ts";
+import { gatherFindings } from "../../../operator/diagnosis/gather-findings.ts";
 import { judgeHealth } from "../../../operator/diagnosis/health.ts";
+import { mergeFindings } from "../../../operator/diagnosis/remarks.ts";
 import { countOf } from "../../../operator/diagnosis/wording.ts";
 import type { Action, Health, Problem } from "../../api/views.ts";
 import type { Snapshot, Target } from "./snapshot.ts";
@@ -21,7 +23,14 @@ export function diagnoseCluster(snapshot: Snapshot, target: Target): Diagnosis {
   const { nodes, tables } = snapshot;
   const served = tables.length === 0 ? "there is no table yet" : `${countOf(tables.length, "table")} in service`;
   const calm = `The cluster is healthy: ${countOf(nodes.length, "node")} ready, and ${served}.`;
-  return present(snapshot.status.findings, calm, target);
+  const { health, problems } = present(gatherFindings(snapshot, target), calm, target);
+  const isSettling = health.level === "unknown";
+  return { health, problems: isSettling ? listProcessProblems(snapshot.processFindings ?? [], target) : problems };
+}
+
+/** Lists the problems of the cluster's processes or pods, which are all that is known without a manager. */
+export function listProcessProblems(findings: readonly Finding[], target: Target): Problem[] {
+  return mergeFindings([], findings).map((finding) => toProblem(finding, target));
 }
 
 export function diagnoseTable(table: TableReply, target: Target): Diagnosis {
@@ -31,7 +40,7 @@ export function diagnoseTable(table: TableReply, target: Target): Diagnosis {
 
 export function diagnoseNode(snapshot: Snapshot, name: string, target: Target): Diagnosis {
   const concerns = ({ reason, nodes }: Finding) => reason === "ManagerSettling" || nodes.includes(name);
-  return present(snapshot.status.findings.filter(concerns), `${name} is healthy.`, target);
+  return present(gatherFindings(snapshot, target).filter(concerns), `${name} is healthy.`, target);
 }
 
 function present(findings: readonly Finding[], calm: string, target: Target): Diagnosis {

@@ -2,6 +2,7 @@
 
 import type { BackupStatus, NamedBackup } from "../../../node/meta/api/backup-api.ts";
 import type { MoveSummary, ShownMove } from "../../../node/meta/api/moves-api.ts";
+import { listCaveats } from "../../../operator/cli/backup/backup-caveats.ts";
 import { describeMoves } from "../../../operator/cli/steps/move-wait.ts";
 import { renderCommands } from "../../../operator/diagnosis/commands.ts";
 import type { BackupView, MovesView, NamedBackupView } from "../../api/views.ts";
@@ -64,11 +65,10 @@ function listNamed(backups: readonly NamedBackup[], target: Target): NamedBackup
   return backups
     .slice(-MAX_NAMED_BACKUPS)
     .reverse()
-    .map(({ name, state, timeMs, sizeBytes, problem }) => ({
-      name,
-      state,
-      timeMs: timeMs ?? null,
-      sizeBytes: sizeBytes ?? null,
-      problem: problem ? renderCommands(problem.message, target) : null,
-    }));
+    .map((backup) => {
+      const { name, state, timeMs, sizeBytes, problem } = backup;
+      const remarks = [...(problem ? [problem.message] : []), ...listCaveats(backup)];
+      const text = remarks.length > 0 ? renderCommands(remarks.join("; "), target) : null;
+      return { name, state, timeMs: timeMs ?? null, sizeBytes: sizeBytes ?? null, problem: text };
+    });
 }

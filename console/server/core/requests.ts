@@ -6,6 +6,7 @@ import { MAX_RANGES, MEASURES, MIN_RANGES } from "../../../node/meta/api/ranges-
 import { MAX_TABLES, nodeNameSchema, tableNameSchema } from "../../../node/meta/schemas.ts";
 import type { Action, Confirmation, ManifestChange, SessionRequest, SplitRequest } from "../../api/views.ts";
 
+const numberSchema = z.number("must be a whole number");
 const secretSchema = z.string().max(128);
 
 export const sessionRequestSchema: z.ZodType<SessionRequest> = z.strictObject({ token: secretSchema });
@@ -32,14 +33,14 @@ export const splitRequestSchema: z.ZodType<SplitRequest> = z.strictObject({
 
 /** Checks only the types. manifests.ts checks the values against the schemas of the custom resources. */
 export const manifestChangeSchema: z.ZodType<ManifestChange> = z.discriminatedUnion("kind", [
-  z.strictObject({ kind: z.literal("nodes"), count: z.number() }),
-  z.strictObject({ kind: z.literal("replicas"), table: tableNameSchema, replicas: z.number() }),
-  z.strictObject({ kind: z.literal("mode"), table: tableNameSchema, mode: z.string().max(40) }),
+  z.strictObject({ kind: z.literal("nodes"), count: numberSchema }),
+  z.strictObject({ kind: z.literal("replicas"), table: tableNameSchema, replicas: numberSchema }),
+  z.strictObject({ kind: z.literal("mode"), table: tableNameSchema, mode: z.string("must not be empty") }),
   z.strictObject({
     kind: z.literal("quota"),
     table: tableNameSchema,
     maxBytes: z.string().optional(),
-    maxOpsPerSecond: z.number().optional(),
+    maxOpsPerSecond: numberSchema.optional(),
     evictionPolicy: z.string().optional(),
   }),
 ]);

@@ -74,7 +74,7 @@ export async function runCreateBackup(
   if (backup.state === "ready") {
     output.line(`backup ${name} is ready: it restores ${time}, from ${formatBytes(backup.sizeBytes ?? 0)}`);
   } else if (backup.recordedMs === undefined) {
-    throw await withdraw(source, name, why);
+    throw await withdrawLateBackup(source, name, why);
   } else if (waits) {
     throw new OperatingError("BackupPending", `backup ${name} is not ready, and stays requested: ${why}`);
   } else {
@@ -90,7 +90,11 @@ export async function runCreateBackup(
  * Cancels a backup for which the manager has not recorded a point in time before the timeout. Returns the error to throw.
  * If the request stayed, it would later succeed, and back up a newer state than the user expects.
  */
-async function withdraw(source: NamedBackupSource, name: string, cause: string): Promise<OperatingError> {
+export async function withdrawLateBackup(
+  source: NamedBackupSource,
+  name: string,
+  cause: string,
+): Promise<OperatingError> {
   const fate = await source.deleteBackup(name).then(
     () => "the request is withdrawn: try again, or pass --wait to take the first possible moment",
     () => `the request stays and would get a later moment: run \`pika backup delete ${name}\``,

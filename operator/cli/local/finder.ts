@@ -6,12 +6,15 @@ import type { Promotion } from "../../../node/meta/api/standby-api.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import type { ClusterDescription, ClusterFinder, FoundCluster, TableLogin } from "../cluster-finder.ts";
 import {
+  addClusterName,
   addClusterOptions,
   type ClusterFlags,
+  clusterName,
   dataDir,
   findManagers,
   type ManagerAccess,
   onlyCluster,
+  readClusterName,
 } from "../cluster-flags.ts";
 import type { LocalLogs } from "../logs/local-logs.ts";
 import type { StepDeps } from "../steps/at-epoch.ts";
@@ -25,10 +28,13 @@ export interface LocalFinderDeps extends StepDeps {
 export function createLocalFinder(deps: LocalFinderDeps): ClusterFinder {
   return {
     nameHelp: "name of a local cluster; required if several are running",
-    addOptions: (command, need) => (need === "managers" ? addClusterOptions(command) : command.addOption(dataDir())),
+    addOptions: (command, need) => {
+      addClusterName(command, clusterName().description);
+      return need === "managers" ? addClusterOptions(command) : command.addOption(dataDir());
+    },
     find: async (name, command) => {
       const flags = command.opts<Omit<ClusterFlags, "manager"> & Partial<ClusterFlags>>();
-      return new LocalCluster(name, { manager: [], ...flags }, deps);
+      return new LocalCluster(readClusterName(name, command), { manager: [], ...flags }, deps);
     },
   };
 }
@@ -48,8 +54,12 @@ class LocalCluster implements FoundCluster {
   describe(): ClusterDescription {
     const { manager, dataDir, secretFile, innerTlsDir, caFile } = this.#flags;
     if (manager.length === 0) {
-      const flags = dataDir === DEFAULT_DATA_DIR ? [] : ["--data-dir", dataDir];
-      return { name: this.#storedName(), program: "pika", place: "local", flags };
+      const name = this.#storedName();
+      const flags = [
+        ...(dataDir === DEFAULT_DATA_DIR ? [] : ["--data-dir", dataDir]),
+        ...(listStoredClusters(dataDir).length > 1 ? ["--cluster", name] : []),
+      ];
+      return { name, program: "pika", place: "local", flags };
     }
     const given = {
       "--manager": manager.join(","),
@@ -66,7 +76,7 @@ class LocalCluster implements FoundCluster {
   }
 
   async listFindings(): Promise<readonly Finding[]> {
-    return this.#isRemote ? [] : listLocalFindings(this.#state());
+    return this.#isRemote ? [] : await listLocalFindings(this.#state(), this.#deps.clock.wallMs());
   }
 
   async openTable(login: TableLogin) {

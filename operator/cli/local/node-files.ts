@@ -5,22 +5,27 @@
  * If the shell fails or is missing, as in the image, this process reads the directory itself.
  */
 
-import { spawnSync } from "node:child_process";
+import { type ExecFileException, execFile, spawnSync } from "node:child_process";
 import { existsSync, globSync, readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { codeOf } from "../../../node/base/errors.ts";
 
 export const ANSWER_MS = 3000;
+const SHELL_OPTIONS = { encoding: "utf8", timeout: ANSWER_MS, maxBuffer: Number.POSITIVE_INFINITY } as const;
 
 /**
  * Returns the relative paths that match the shell patterns, or undefined if the volume does not answer.
  * A missing or unreadable directory, such as another user's, counts as empty.
  */
-export function listNodeFiles(directory: string, patterns: readonly string[]): string[] | undefined {
-  const listHere = () => globSync(patterns, { cwd: directory }).sort().join("\n");
-  const paths = runInDirectory(directory, `printf '%s\\n' ${patterns.join(" ")}`, listHere)?.split("\n");
+export async function listNodeFiles(directory: string, patterns: readonly string[]): Promise<string[] | undefined> {
+  const args = shellArgs(directory, `printf '%s\\n' ${patterns.join(" ")}`);
+  const { error, stdout } = await new Promise<{ error: ExecFileException | null; stdout: string }>((settle) => {
+    execFile("sh", args, SHELL_OPTIONS, (error, stdout) => settle({ error, stdout }));
+  });
+  if (error?.killed) return undefined;
+  if (error) return globSync(patterns, { cwd: directory }).sort();
   // The shell prints a pattern itself if nothing matches it.
-  return paths?.filter((path) => path !== "" && !patterns.includes(path));
+  return stdout.split("\n").filter((path) => path !== "" && !patterns.includes(path));
 }
 
 /**
@@ -29,18 +34,15 @@ export function listNodeFiles(directory: string, patterns: readonly string[]): s
  */
 export function readNodeTopology(directory: string): string | undefined {
   const path = join(directory, "topology.json");
-  const readHere = () => (existsSync(path) ? readFileSync(path, "utf8") : "");
-  return runInDirectory(directory, "exec cat topology.json", readHere);
-}
-
-function runInDirectory(directory: string, command: string, runHere: () => string): string | undefined {
-  const script = `trap 'kill -KILL $!' TERM; (cd "$0" && ${command}) & wait $!`;
-  const { stdout, status, error } = spawnSync("sh", ["-c", script, resolve(directory)], {
-    encoding: "utf8",
+  const { stdout, status, error } = spawnSync("sh", shellArgs(directory, "exec cat topology.json"), {
+    ...SHELL_OPTIONS,
     stdio: ["ignore", "pipe", "ignore"],
-    timeout: ANSWER_MS,
-    maxBuffer: Number.POSITIVE_INFINITY,
   });
   if (codeOf(error) === "ETIMEDOUT") return undefined;
-  return status === 0 ? stdout : runHere();
+  if (status === 0) return stdout;
+  return existsSync(path) ? readFileSync(path, "utf8") : "";
+}
+
+function shellArgs(directory: string, command: string): string[] {
+  return ["-c", `trap 'kill -KILL $!' TERM; (cd "$0" && ${command}) & wait $!`, resolve(directory)];
 }

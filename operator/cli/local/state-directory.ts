@@ -81,7 +81,7 @@ const clusterRecord = z.object({
   /** The error messages of failed restores. */
   failures: z.array(z.string()).optional(),
   /** The last unexpected exit of each process. */
-  exits: z.array(z.object({ name: z.string(), how: z.string(), at: z.string() })).optional(),
+  exits: z.array(z.object({ name: z.string(), how: z.string(), at: z.string(), count: z.int().optional() })).optional(),
 });
 
 export type ClusterRecord = z.infer<typeof clusterRecord>;

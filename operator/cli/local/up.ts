@@ -20,6 +20,7 @@ import { type BackupManagerPort, describeBackups, LocalBackups } from "../backup
 import type { Output } from "../output.ts";
 import { LocalStandbys } from "../standby/local-standbys.ts";
 import { type Progress, STORE_DEADLINE_MS } from "./apply-deadlines.ts";
+import { countRecentExits, type RecordedExit } from "./findings.ts";
 import { describeHolds, type QuotaHolds } from "./held-quotas.ts";
 import { DEFAULT_HOST } from "./host.ts";
 import { describeProgress, LocalCluster, type ManagerPort } from "./local-cluster.ts";
@@ -152,7 +153,7 @@ class UpRun {
   #unpromoted: readonly string[] = [];
   #keptPasswords: readonly string[] = [];
   /** The most recent exit of each process, by process name. */
-  readonly #exits = new Map<string, { readonly name: string; readonly how: string; readonly at: string }>();
+  readonly #exits = new Map<string, RecordedExit>();
   #progressReportedMs = 0;
   #tokenFault = "";
   /** Aborts the running `apply` when a newer manifest comes. */
@@ -177,7 +178,9 @@ class UpRun {
           this.#record();
         },
         onExit: (name, how, restartMs) => {
-          this.#exits.set(name, { name, how, at: new Date(deps.clock.wallMs()).toISOString() });
+          const nowMs = deps.clock.wallMs();
+          const count = countRecentExits(this.#exits.get(name), nowMs) + 1;
+          this.#exits.set(name, { name, how, at: new Date(nowMs).toISOString(), count });
           this.#record();
           deps.output.line(
             `${name} exited (${how}); restarting it in ${Math.round(restartMs)} ms. Log: ${state.logFile(name)}`,

@@ -44,7 +44,10 @@ export function printRemarks(
   target: CommandTarget,
   output: Output,
 ): void {
-  const lines = [...findings.filter(isRemark).flatMap((finding) => formatFinding(finding, target)), ...others];
+  const lines = [
+    ...findings.filter(isRemark).flatMap((finding) => formatFinding(finding, target)),
+    ...others.map((line) => renderCommands(line, target)),
+  ];
   if (lines.length > 0) output.line();
   for (const line of lines) output.plainLine(line);
 }

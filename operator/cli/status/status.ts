@@ -10,12 +10,11 @@ import { describeForecast } from "../../../node/meta/reports/disk-forecast.ts";
 import { engineOf } from "../../../node/meta/reports/engine-report.ts";
 import { countMarkOf, PARTIAL_COUNT_NOTE } from "../../../node/meta/tables/key-count.ts";
 import { describeMode } from "../../api/v1alpha1/table/consistency.ts";
-import { putBlockedFirst } from "../../diagnosis/blocked-pods.ts";
 import type { CommandTarget } from "../../diagnosis/commands.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
+import { gatherFindings } from "../../diagnosis/gather-findings.ts";
 import { type NodeStateWord, nodeStateOf } from "../../diagnosis/node-state.ts";
 import { hasWriteFault } from "../../diagnosis/notes.ts";
-import { mergeFindings } from "../../diagnosis/remarks.ts";
 import { joinNames } from "../../diagnosis/wording.ts";
 import { listProgress, printArchive, summarizeBackup, summarizeCheck } from "../backup/backup-status.ts";
 import type { Output } from "../output.ts";
@@ -51,7 +50,7 @@ export interface StatusOptions {
 export async function runStatus(source: StatusSource, options: StatusOptions, output: Output): Promise<CheckCode> {
   const [status, nodes, tables] = await Promise.all([source.status(), source.nodes(), source.tables()]);
   const backups = status.backup && (await source.backups()).backups;
-  const findings = putBlockedFirst(mergeFindings(status.findings, options.processFindings ?? []));
+  const findings = gatherFindings({ status, nodes, processFindings: options.processFindings }, options.target);
   if (options.isJson) {
     const recommendations = findings.filter(({ reason }) => reason === "OlderEngine").map(describeFinding);
     output.line(JSON.stringify({ status, nodes, tables, backups, recommendations, findings }, null, 2));

@@ -94,12 +94,21 @@ function describeDraining({ name, replicas, drainedBy }: Member): Finding {
   });
 }
 
-function describeEvicted({ name }: Member): Finding {
+function describeEvicted({ name, leads }: Member): Finding {
+  const undo = `\`pika handover ${name} --undo\``;
   return makeFinding("LeadersEvicted", {
     title: `Leaders are evicted from ${name}`,
     text: `${name} hands over the slots that it leads`,
-    remedy: `it leads its share again after a restart, or after \`pika handover ${name} --undo\``,
+    remedy: `it leads its share again after a restart, or after ${undo}`,
     nodes: [name],
     action: { kind: "undoHandOver", node: name },
+    ...(leads > 0 && {
+      severity: "warning",
+      title: `${name} is not safe to stop`,
+      text: `${name} is not safe to stop: its hand-over is not complete, and the slots that it still leads would pause`,
+      remedy: `wait until it leads none. A slot stays until it has an in-sync follower on a node that may lead. ${undo} ends the hand-over`,
+      slots: leads,
+      figures: [`it still leads ${countOf(leads, "slot")}`],
+    }),
   });
 }

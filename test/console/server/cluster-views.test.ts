@@ -2,11 +2,11 @@
 
 import { afterEach, expect, test, vi } from "vitest";
 import type { EventsView, Manifest, NodePageView, Overview, TableView } from "../../../console/api/views.ts";
-import type { ConsoleOptions } from "../../../console/server/run-console.ts";
 import type { ClusterSpec, NodeLoad } from "../../../node/meta/api/manager-api.ts";
+import { makeFinding } from "../../../operator/diagnosis/finding.ts";
 import { Playground, putTableRequest, SECRET, waitForLeader } from "../../support/managers/managers.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { ConsoleClient, ON_KUBERNETES, serveConsole } from "./served-console.ts";
+import { ConsoleClient, ON_KUBERNETES, REMOTE, type ServeOptions, serveConsole } from "./served-console.ts";
 
 const PASSWORD_HASH = "ab".repeat(32);
 const MANUAL = { rebalance: "Manual", maxConcurrentMoves: 2, bandwidthMiBps: 50 } as const;
@@ -14,7 +14,7 @@ const MANUAL = { rebalance: "Manual", maxConcurrentMoves: 2, bandwidthMiBps: 50 
 const playground = new Playground();
 afterEach(() => playground.stop());
 
-async function start(options: Partial<ConsoleOptions> = {}, spec: Partial<ClusterSpec> = {}) {
+async function start(options: ServeOptions = {}, spec: Partial<ClusterSpec> = {}) {
   const store = await playground.embedded();
   const { manager } = await playground.manager(store);
   await waitForLeader([manager]);
@@ -173,10 +173,15 @@ test("every view reports an outage while the managers are down", async () => {
   for (const path of ["/api/events", "/api/tables/orders"])
     expect((await client.ask<EventsView>(path)).outage).not.toBeNull();
   await expect(client.preview({ kind: "rebalance" })).rejects.toThrow(/^503/);
-  const late = await serveConsole(managers);
+  const crashes = makeFinding("ProcessRestarted", { title: "manager-0 keeps crashing", text: "" });
+  const late = await serveConsole(managers, { listFindings: async () => [crashes] });
   playground.defer(late.stop);
-  expect(await late.client.ask("/api/overview")).toMatchObject({ nodes: [], outage: { lastAnswerMs: null } });
   expect(await late.client.ask("/api/events")).toMatchObject({ events: null });
+  expect(await late.client.ask("/api/overview")).toMatchObject({
+    nodes: [],
+    outage: { lastAnswerMs: null },
+    problems: [{ title: crashes.title }],
+  });
   expect((await late.client.call("/api/tables/orders")).status).toBe(503);
   await playground.manager(store, { port: Number(new URL(url).port) });
   await client.until(({ outage, health }) => outage === null && health.level === "ok");
@@ -250,19 +255,56 @@ test("confirming a rebalance starts the previewed moves, and cancelMoves stops t
 });
 
 test("the backup action requests a backup, shows the equivalent PikaBackup, and refuses a name that is taken", async () => {
-  const { client, managers } = await start({ target: ON_KUBERNETES }, { backup: {} });
+  const { client, managers, printed } = await start({ target: ON_KUBERNETES }, { backup: {} });
   await client.until(({ backup }) => backup);
   const action = { kind: "backUp", name: "before-upgrade", tables: ["orders"] } as const;
+  expect((await client.preview(action)).blockers).toEqual([expect.stringContaining("orders has no base copy yet")]);
+  const status = await managers.status();
+  vi.spyOn(managers, "status").mockResolvedValue({
+    ...status,
+    backup: status.backup && { ...status.backup, health: "healthy" },
+  });
   const preview = await client.preview(action);
   expect(preview.command).toBe("kubectl pika backup create before-upgrade --table orders -n shop");
   expect(preview.manifest?.yaml).toContain("kind: PikaBackup");
-  await client.confirm(preview);
+  // The manager cannot record the moment, so the request is withdrawn. It would otherwise get a later moment.
+  await expect(client.confirm(preview)).rejects.toThrow(/cannot be recorded.*the request is withdrawn/);
+  expect(printed()).toContain("An action has failed: the moment of backup before-upgrade cannot be recorded");
+  expect((await managers.backups()).backups).toEqual([]);
+
+  const create = managers.createBackup.bind(managers);
+  vi.spyOn(managers, "createBackup").mockImplementation(async (request) => ({
+    ...(await create(request)),
+    recordedMs: 1,
+  }));
+  await client.confirm(await client.preview(action));
   expect((await managers.backups()).backups).toMatchObject([{ name: "before-upgrade", tables: ["orders"] }]);
   expect((await client.ask<Overview>("/api/overview")).backup?.named).toMatchObject([{ state: "pending" }]);
   expect((await client.preview(action)).blockers).toEqual([expect.stringContaining("exists already")]);
   expect((await client.preview({ ...action, name: "b", tables: ["x"] })).blockers).toEqual([
     expect.stringContaining("x"),
   ]);
+});
+
+test("a backup is blocked while a slot has no leader, and a bad name gets a plain message", async () => {
+  const { client, nodes } = await start({}, { backup: {} });
+  await expect(client.preview({ kind: "backUp", name: "" })).rejects.toThrow("name: must not be empty");
+  await expect(client.preview({ kind: "backUp", name: "a".repeat(201) })).rejects.toThrow("at most 200 characters");
+  await Promise.all(nodes.map(({ agent }) => agent.stop()));
+  await expect
+    .poll(() => client.preview({ kind: "backUp", name: "b" }), { timeout: 15_000 })
+    .toMatchObject({
+      confirmation: null,
+      blockers: expect.arrayContaining([expect.stringContaining("no leader serves 16 slots of orders")]),
+    });
+});
+
+test("with --manager, the page and the YAML take the cluster's name from its nodes", async () => {
+  const { client, join } = await start({ target: REMOTE });
+  await join("shop-nodes-1f2e3-0");
+  await client.until(({ cluster }) => cluster.name === "shop");
+  expect((await client.ask<Manifest>("/api/manifest", { kind: "nodes", count: 5 })).yaml).toContain("name: shop\n");
+  expect((await client.preview({ kind: "drain", node: "n0" })).manifest?.yaml).toContain("name: shop\n");
 });
 
 test("a read-only console previews actions and generates YAML, but refuses every confirmation", async () => {

@@ -6,7 +6,7 @@ import { PassThrough } from "node:stream";
 import { text } from "node:stream/consumers";
 import type { Action, Outcome, Overview, Preview, SessionReply } from "../../../console/api/views.ts";
 import type { ConsoleTarget } from "../../../console/server/actions.ts";
-import { type ConsoleOptions, runConsole } from "../../../console/server/run-console.ts";
+import { type ConsoleDeps, type ConsoleOptions, runConsole } from "../../../console/server/run-console.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
 import { request } from "../../../node/base/network/node-http.ts";
 import { Output } from "../../../operator/cli/output.ts";
@@ -21,6 +21,7 @@ export const ON_KUBERNETES: ConsoleTarget = {
   flags: ["-n", "shop"],
   namespace: "shop",
 };
+export const REMOTE: ConsoleTarget = { ...LOCAL, name: "cluster", place: "http://m", flags: ["--manager", "http://m"] };
 
 interface Call {
   readonly method?: string;
@@ -93,8 +94,13 @@ export function findLinks(output: string): { readonly port: number; readonly tok
   }));
 }
 
+export type ServeOptions = Partial<ConsoleOptions & Pick<ConsoleDeps, "listFindings">>;
+
 /** Starts a console, and logs the returned `client` in with the console's first login link. */
-export async function serveConsole(managers: ManagerClient, options: Partial<ConsoleOptions> = {}) {
+export async function serveConsole(
+  managers: ManagerClient,
+  { listFindings = async () => [], ...options }: ServeOptions = {},
+) {
   const stopping = new AbortController();
   const input = new PassThrough();
   const started = Promise.withResolvers<void>();
@@ -107,6 +113,7 @@ export async function serveConsole(managers: ManagerClient, options: Partial<Con
     { port: 0, isReadOnly: false, version: "0.3.0", target: LOCAL, ...options },
     {
       managers,
+      listFindings,
       input,
       output: new Output({ isTty: false, columns: 80, write }),
       clock: new SystemClock(),

@@ -273,10 +273,10 @@ test.each([
   expect(renderCommands(text, { program, flags: ["-n", "a b"] })).toBe(rendered ?? text);
 });
 
-test("renderCommands adds --manager to a suggested `pika status`, but not to `pika logs`, `pika cli` or `pika backup list`", () => {
+test("renderCommands adds --manager to a suggested `pika status`, and says where to run the verbs that lack that option", () => {
   const others = "`pika logs`, `pika cli t`, `pika backup list`, `pika backup verify`";
   expect(renderCommands(`\`pika status\`, ${others}`, { program: "pika", flags: ["--manager", "m"] })).toBe(
-    `\`pika status --manager m\`, ${others}`,
+    `\`pika status --manager m\`, ${others.replaceAll(/`[^`]+`/g, "$& (where the cluster runs)")}`,
   );
   expect(renderCommands("`pika logs`", { program: "pika", flags: ["--data-dir", "d"] })).toBe(
     "`pika logs --data-dir d`",

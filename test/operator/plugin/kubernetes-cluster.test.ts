@@ -25,3 +25,18 @@ test("a user needs the Secret with the nodes' key only if the cluster requires T
   expect((await openAsTeam("Preferred")).address).toMatchObject({ isTls: false, password: "p" });
   await expect(openAsTeam("Required")).rejects.toThrow("missing right: demo-tls-clients");
 });
+
+test("findings follow the PikaCluster's present state, and say if Kubernetes cannot be asked", async () => {
+  const withReady = (status: string) => ({
+    metadata: { name: "demo" },
+    status: { conditions: [{ type: "Ready", status }] },
+  });
+  const listWith = (get: () => Promise<object>) => {
+    const link = { name: "demo", object: withReady("True"), kubectl: { get }, listPods: async () => [] };
+    return new KubernetesCluster(link as unknown as ClusterLink).listFindings();
+  };
+  expect(await listWith(async () => withReady("False"))).toMatchObject([{ reason: "ClusterNotReady" }]);
+  expect(await listWith(() => Promise.reject(new OperatingError("KubectlFailed", "timeout")))).toMatchObject([
+    { severity: "warning", title: "The pods cannot be checked" },
+  ]);
+});

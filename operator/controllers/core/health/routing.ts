@@ -1,7 +1,7 @@
 /**
  * Decides which conditions of a resource show a finding. Pure.
  * The routing comes from the list of reasons in operator/diagnosis/reasons.ts, so a new reason needs no change here.
- * No warning or error is dropped. `Degraded` shows those that have no condition of their own,
+ * Only routine warnings are dropped. `Degraded` shows those that have no condition of their own,
  * including unknown reasons from later versions.
  */
 
@@ -61,6 +61,7 @@ export function routeFinding(finding: Routed, kind: ResourceKind): Route {
   const row = rowOf(reason);
   const exception = (isReason(reason) && RELEASED[reason]) || {};
   if (exception.only !== undefined && exception.only !== kind) return {};
+  if (row?.isRoutine) return {};
   if (exception.isDetail) return { isDetail: true };
   // A finding whose reason is normally an `error` gets a lower severity when no client is affected.
   // An example is a failing disk on a node that leads no slot. Such a finding must not make `Available` false.

@@ -48,7 +48,7 @@ export function listTablesOf({ tables }: ClusterState, backup: StoredBackup): To
  * A named backup must wait for that copy, because no earlier moment can be restored.
  */
 export function findFirstCopy(
-  tables: readonly TopologyTable[],
+  tables: readonly Pick<TopologyTable, "id">[],
   status: BackupStatus | undefined,
 ): BackupProblem | undefined {
   if (status?.health !== "starting") return undefined;

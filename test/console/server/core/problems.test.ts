@@ -4,8 +4,9 @@ import { expect, test } from "vitest";
 import { diagnoseCluster, diagnoseNode, diagnoseTable } from "../../../../console/server/core/problems.ts";
 import type { Finding } from "../../../../node/meta/api/findings-api.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
+import { routeFinding } from "../../../../operator/controllers/core/health/routing.ts";
 import { withFindings } from "../../../support/managers/diagnosed-replies.ts";
-import { LOCAL, ON_KUBERNETES } from "../served-console.ts";
+import { LOCAL, ON_KUBERNETES, REMOTE } from "../served-console.ts";
 import { IDLE_LOAD, nodeReply, snapshotOf, tableReply, WHOLE } from "./snapshots.ts";
 
 const QUOTA = { isFull: false, isThrottled: false, opsPerSecond: 0, evictedKeys: 0 };
@@ -81,4 +82,30 @@ test("a manager's finding with an unknown reason is still shown, with its comman
 test("right after a manager is elected, the health is unknown and no problem is listed", () => {
   const snapshot = snapshotOf({ nodes: [nodeReply(0, { isAlive: false })] }, { isSettling: true });
   expect(diagnoseCluster(withFindings(snapshot), LOCAL)).toMatchObject({ health: { level: "unknown" }, problems: [] });
+});
+
+test.each([
+  [ON_KUBERNETES, "`kubectl pika lost-writes demo-nodes-1 -n shop` prints them"],
+  [REMOTE, "On that node's machine, `pika lost-writes DATA-DIR/lost-writes` prints them"],
+])("lost writes are a warning for as long as the managers list the incident: $place", (target, remedy) => {
+  const nodes = [nodeReply(0), nodeReply(1, { load: { ...IDLE_LOAD, lostWrites: { entries: 3, atMs: 7 } } })];
+  const snapshot = snapshotOf({ nodes }, { incidents: [{ kind: "LostWrites", atMs: 7, text: "" }] });
+  const diagnosis = diagnoseCluster(snapshot, target);
+  expect(diagnosis).toMatchObject({
+    health: { level: "warning", sentence: "demo-nodes-1 has writes that were lost in a failover." },
+    problems: [{ remedy: expect.stringContaining(remedy) }],
+  });
+  expect(diagnoseNode(snapshot, "demo-nodes-1", target)).toEqual(diagnosis);
+  expect(diagnoseCluster(snapshotOf({ nodes }), target).problems).toEqual([]);
+});
+
+test("after a hand-over, a node is not safe to stop while it still leads slots, and no condition changes", () => {
+  const handOver = (leads: number) =>
+    withFindings(snapshotOf({ nodes: [nodeReply(0, { isRelieved: true, leads }), nodeReply(1), nodeReply(2)] }));
+  expect(diagnoseCluster(handOver(69), LOCAL)).toMatchObject({
+    health: { level: "warning", sentence: "demo-nodes-0 is not safe to stop." },
+    problems: [{ remedy: expect.stringContaining("It still leads 69 slots."), action: { kind: "undoHandOver" } }],
+  });
+  expect(handOver(69).status.findings.map((finding) => routeFinding(finding, "PikaCluster"))).toEqual([{}]);
+  expect(diagnoseCluster(handOver(0), LOCAL).health.level).toBe("ok");
 });
