@@ -82,6 +82,7 @@ describe.runIf(hasControlPlane() && hasHelm())("changing volumes", { concurrent:
   async function start(): Promise<OperatorPlace> {
     const place = await ground.place({ hasVolumes: true });
     place.kubelet.awaitsVolumes = true;
+    place.kubelet.machineOf = (pod) => `machine-of-${pod}`;
     place.kubelet.load = () => ({ diskBytes: 2 * 1024 ** 3 });
     const account = await OperatorAccount.create(place);
     accounts.push(account);
@@ -121,6 +122,10 @@ describe.runIf(hasControlPlane() && hasHelm())("changing volumes", { concurrent:
     expect(status).toMatchObject({ nodes: { current: 1 }, slots: { withLeader: 4, underReplicated: 0 } });
     expect((await listClaims(place)).map(shapeOf)).toEqual([...Array(3).fill(`${FAST} 2Gi`), `${FAST} 5Gi`]);
     expect((await readState(place)).annotations).toEqual(before.annotations);
+    const prefersFormerMachine = async (path: string) =>
+      JSON.stringify(await place.api.get(path)).includes('["machine-of-demo-nodes-0"]');
+    expect(await prefersFormerMachine(place.path("v1", "pods", "demo-nodes-0"))).toBe(true);
+    expect(await prefersFormerMachine(place.path("apps/v1", "statefulsets", "demo-nodes"))).toBe(false);
     const writes = operators.get(place)?.writes() ?? [];
     const evicted = writes.flatMap((write) => /pods\/demo-(.*)\/eviction/.exec(write)?.[1] ?? []);
     expect([...new Set(evicted)]).toEqual(["nodes-0", "etcd-0", "etcd-1", "etcd-2"]);
