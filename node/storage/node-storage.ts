@@ -31,6 +31,7 @@ import { IndexMemory } from "./index-memory.ts";
 import { NodeStore } from "./node-store.ts";
 import { DiskSpace } from "./space/disk-space.ts";
 import { createCounterReader } from "./speed/device-counters.ts";
+import { createReadAheadCheck } from "./speed/device-read-ahead.ts";
 import { DiskMeter, type DiskMeterDeps } from "./speed/disk-meter.ts";
 
 export interface NodeStorageOptions extends Pick<NodeOptions, "compression" | "cacheBytes" | "dataCheckSeconds"> {
@@ -57,6 +58,7 @@ export class NodeStorage {
   readonly #rocks: RocksStore;
   #plane: DataPlane | undefined;
   readonly #disk: DiskUse;
+  readonly #checkReadAhead: (blobBytes: number) => number | undefined;
   #indexes: IndexMemory | undefined;
   #space: DiskSpace | undefined;
 
@@ -71,6 +73,7 @@ export class NodeStorage {
     });
     this.#disk = new DiskUse(directory.path, clock);
     this.meter = new DiskMeter({ ...deps, readCounters: createCounterReader(directory.path), signals: process });
+    this.#checkReadAhead = createReadAheadCheck(directory.path);
     this.damage = new DamageWatch(deps);
     this.#rocks = this.#createStore(directory.databasePath);
     this.store = new NodeStore(this.#rocks, {
@@ -101,7 +104,8 @@ export class NodeStorage {
   }
 
   get report(): StorageReport {
-    return { damage: this.damage.damage, indexes: this.#indexes?.report };
+    const largeReadAheadKib = this.#checkReadAhead(this.#space?.blobBytes ?? 0);
+    return { damage: this.damage.damage, indexes: this.#indexes?.report, largeReadAheadKib };
   }
 
   /** The size of the data directory at the last measurement. */

@@ -27,6 +27,7 @@ import { findLowIndexMemory } from "./rules/index-memory.ts";
 import { findCrowding, findOverload, findUnevenRanges } from "./rules/load.ts";
 import { findDrainsAndEvictions, findOutages } from "./rules/nodes.ts";
 import { findColocations, findMoveBlockers, findUnevenNodes } from "./rules/placement.ts";
+import { findLargeReadAhead } from "./rules/read-ahead.ts";
 import { findSaturatedDisks } from "./rules/saturated-disks.ts";
 import { findSingleCopies, findSlotFaults } from "./rules/slots.ts";
 import { findSlowDisks } from "./rules/slow-disks.ts";
@@ -71,6 +72,7 @@ const CLUSTER_RULES: readonly Rule[] = [
   findMoveBlockers,
   findUnevenNodes,
   findColocations,
+  findLargeReadAhead,
 ];
 
 /**

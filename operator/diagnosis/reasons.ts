@@ -651,6 +651,12 @@ const ROWS = {
     manual: "operations/storage-engines.md",
     meaning: "Some nodes of 0.7.0 use LevelDB, and `nodes.storage.engine` is unset.",
   },
+  ReadAheadTooLarge: {
+    severity: "info",
+    about: "node",
+    manual: "operations/sizing.md#read-ahead",
+    meaning: "A node holds at least 1 GiB in values of 2 KiB or more, and its volume reads ahead by over 128 KiB.",
+  },
 } as const satisfies Record<string, ReasonRow>;
 
 export type Reason = keyof typeof ROWS;

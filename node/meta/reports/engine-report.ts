@@ -14,12 +14,13 @@ export const engineReportSchema = z.object({
   blocker: z.string().max(MAX_TEXT_LENGTH).optional(),
   damage: z.string().max(MAX_TEXT_LENGTH).optional(),
   indexes: indexReportSchema.optional(),
+  largeReadAheadKib: z.number().nonnegative().optional(),
 });
 export type EngineReport = z.infer<typeof engineReportSchema>;
 
 /** Builds the report. A long text is truncated, because a manager would otherwise refuse the whole heartbeat. */
 export function makeEngineReport(storage: StorageReport | undefined): EngineReport {
-  return { engine: "RocksDB", damage: storage?.damage?.slice(0, MAX_TEXT_LENGTH), indexes: storage?.indexes };
+  return { ...storage, engine: "RocksDB", damage: storage?.damage?.slice(0, MAX_TEXT_LENGTH) };
 }
 
 /** Returns a node's storage engine, from the `load` of its last heartbeat. */

@@ -6,7 +6,7 @@ import type { Logger } from "../../base/log.ts";
 import { formatBytes } from "../../base/text/format-bytes.ts";
 import type { DataPlane } from "../../data-plane.ts";
 import { droppedGenerationKey, type Generation, generationRange } from "../../engine/format/key-codec.ts";
-import { blobCompactionBytes, type FileUse } from "../../engine/rocksdb/blob-files.ts";
+import { blobCompactionBytes, type FileUse, sumBlobs } from "../../engine/rocksdb/blob-files.ts";
 import { ignoreDamage } from "../../engine/store/store.ts";
 import type { NodeStore } from "../node-store.ts";
 import { keptFromCopiesBytes, stepBytes, watermarkBytes } from "./compaction-room.ts";
@@ -54,6 +54,11 @@ export class DiskSpace implements Service {
   /** Whether the disk has room for the blob values that a compaction may copy. */
   get hasRoomForBlobs(): boolean {
     return this.#use === undefined || blobCompactionBytes(this.#use) <= this.#plane.room.availableBytes;
+  }
+
+  /** The live values in blob files, at the last measurement. */
+  get blobBytes(): number {
+    return sumBlobs(this.#use?.blobs ?? [], "liveBytes");
   }
 
   /** Handles the COMPACT command. Returns an error reply, or undefined if the compaction will run. */

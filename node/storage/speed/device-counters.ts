@@ -27,10 +27,16 @@ export type ReadCounters = () => DeviceCounters | undefined;
 
 const SECTOR_BYTES = 512;
 
-const SYSTEM = {
-  findDevice: (path: string) => statSync(path, { bigint: true }).dev,
-  readStats: () => readFileSync("/proc/diskstats", "latin1"),
-};
+const SYSTEM = { findDevice, readStats: () => readFileSync("/proc/diskstats", "latin1") };
+
+/** Returns the file's `st_dev`. */
+export function findDevice(path: string): bigint {
+  return statSync(path, { bigint: true }).dev;
+}
+
+export function splitDevice(device: bigint): [major: bigint, minor: bigint] {
+  return [(device >> 8n) & 0xfffn, (device & 0xffn) | ((device >> 12n) & 0xfff00n)];
+}
 
 export function createCounterReader(directory: string, system = SYSTEM): ReadCounters {
   let device: bigint | undefined;
@@ -46,8 +52,7 @@ export function createCounterReader(directory: string, system = SYSTEM): ReadCou
 
 /** Finds the counters of `device`, which is a file's `st_dev`. */
 function parseDiskStats(text: string, device: bigint): DeviceCounters | undefined {
-  const major = (device >> 8n) & 0xfffn;
-  const minor = (device & 0xffn) | ((device >> 12n) & 0xfff00n);
+  const [major, minor] = splitDevice(device);
   const fields = new RegExp(`^ *${major} +${minor} \\S+((?: \\d+){10})`, "m").exec(text)?.[1]?.split(" ");
   if (fields === undefined) return undefined;
   const field = (position: number) => Number(fields[position]);
