@@ -27,7 +27,8 @@ beforeEach(() => {
   directory = makeFolder();
   const script = `#!/bin/sh
 echo "$*" >> "${directory}/calls"
-case "$*" in *pikaclusters*) echo '${JSON.stringify({ items: [CLUSTER] })}';;
+case "$*" in *"pikaclusters.pika.io demo"*) echo '${JSON.stringify(CLUSTER)}';;
+  *pikaclusters*) echo '${JSON.stringify({ items: [CLUSTER] })}';;
   *exec*) echo '{"type":"gap"}'; echo 'command terminated with exit code 3' >&2; exit 3;;
   *pods*archiver*) echo '${JSON.stringify({ items: [ARCHIVER] })}';;
   *pikabackups*) echo '{"status": {"recordedTime": "T"}}';; *) echo '{}';; esac`;
@@ -69,7 +70,7 @@ test.each(["backup create now", "backup list", "changes --table t", "lost-writes
   "`kubectl pika %s` refuses a cluster below the previous release's feature level, and changes nothing",
   async (line) => {
     const script = join(directory, "kubectl");
-    writeFileSync(script, readFileSync(script, "utf8").replace('"featureLevel":"7"', '"featureLevel":"6"'));
+    writeFileSync(script, readFileSync(script, "utf8").replaceAll('"featureLevel":"7"', '"featureLevel":"6"'));
     const { printed, calls } = await run(...line.split(" "));
     expect(printed).toMatch(/^PikaCluster demo is at feature level 6, .*upgrade the cluster/);
     expect(calls.at(-1)).toMatch(/^get \S+ pikaclusters\.pika\.io /);
