@@ -10,6 +10,7 @@
  */
 
 import { OperatingError } from "../../node/base/errors.ts";
+import { countOf } from "../../node/base/text/count-of.ts";
 import { type CatalogTable, readNewestLog } from "../archive/catalog.ts";
 import { type EntryPlace, SlotTrail, takeObject } from "../archive/core/slot-trail.ts";
 import { orDamage } from "../archive/documents.ts";
@@ -171,7 +172,7 @@ class ObjectWalk {
     this.#log = log;
     const { header, runs } = log;
     if (header.slots.length !== cursor.slots.length) {
-      const problem = `the cursor has ${cursor.slots.length} slots, and ${log.key} has ${header.slots.length}`;
+      const problem = `the cursor has ${countOf(cursor.slots.length, "slot")}, and ${log.key} has ${header.slots.length}`;
       throw new OperatingError("CursorFile", `${problem}: delete the cursor file to start over`);
     }
     this.#trails = cursor.slots.map((slot) => new SlotTrail(slot ?? undefined));

@@ -7,10 +7,10 @@
 import { randomUUID } from "node:crypto";
 import type { Clock } from "../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { countOf } from "../../node/base/text/count-of.ts";
 import type { StatusReply } from "../../node/meta/api/manager-api.ts";
 import { WARMING_LIMIT_MS } from "../../node/meta/api/warming-api.ts";
 import { withdrawLateBackup } from "../../operator/cli/backup/create-backup.ts";
-import { formatCount } from "../../operator/cli/output.ts";
 import { atEpoch } from "../../operator/cli/steps/at-epoch.ts";
 import { DRAIN_OWNER } from "../../operator/cli/steps/node-steps.ts";
 import { formatCommand, isRemote, renderCommands } from "../../operator/diagnosis/commands.ts";
@@ -145,15 +145,14 @@ async function prepare(action: Action, situation: Situation): Promise<Prepared> 
   const { managers, status, target } = situation;
   switch (action.kind) {
     case "rebalance": {
-      const run = async () =>
-        `The rebalance has started, with ${formatCount((await managers.rebalance()).count, "move")}.`;
+      const run = async () => `The rebalance has started, with ${countOf((await managers.rebalance()).count, "move")}.`;
       return { plan: planRebalance(await managers.moves()), run };
     }
     case "cancelMoves": {
       const [moves, preview] = await Promise.all([managers.moves(), managers.previewCancel()]);
       const run = async () => {
         const { cancelled, finishing } = await managers.cancelMoves();
-        return `${formatCount(cancelled, "move")} cancelled${finishing > 0 ? `; ${finishing} will finish` : ""}.`;
+        return `${countOf(cancelled, "move")} cancelled${finishing > 0 ? `; ${finishing} will finish` : ""}.`;
       };
       return { plan: planCancel(moves, preview), run };
     }

@@ -69,8 +69,3 @@ export class Output {
     if (this.#status !== "") this.#terminal.write(this.#status);
   }
 }
-
-/** Formats a count with its noun, like `1 slot` or `2 slots`. */
-export function formatCount(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
-}

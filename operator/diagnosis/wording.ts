@@ -1,5 +1,7 @@
 /** Text formatting helpers for the messages of findings. Pure. */
 
+import { pluralize } from "../../node/base/text/count-of.ts";
+
 const MAX_LISTED = 3;
 
 /** Joins names for a sentence, like `a and b` or `a, b, c and 2 more`. */
@@ -11,11 +13,7 @@ export function joinNames(names: readonly string[]): string {
 
 /** Formats table names like `table a` or `tables a and b`. */
 export function nameTables(names: readonly string[]): string {
-  return `${names.length === 1 ? "table" : "tables"} ${joinNames(names)}`;
-}
-
-export function countOf(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
+  return `${pluralize(names.length, "table")} ${joinNames(names)}`;
 }
 
 /** Capitalizes the first word, unless it looks like a name or a field. */

@@ -7,6 +7,7 @@
 import type { Clock, Timer } from "../../node/base/clock.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
 import type { Logger } from "../../node/base/log.ts";
+import { countOf, pluralize } from "../../node/base/text/count-of.ts";
 import type {
   DeleteTableRequest,
   HeartbeatRequest,
@@ -351,7 +352,7 @@ export class LeaderSession {
     const count = this.unheard.length;
     const members = [...state.nodes.values()].filter(({ node }) => node.state !== "retired").length;
     if (count > 0)
-      return `this manager was just elected: ${count} of ${members} members have not reported their state yet`;
+      return `this manager was just elected: ${count} of ${countOf(members, "member")} ${pluralize(count, "has not reported its", "have not reported their")} state yet`;
     return this.found.isAwaited(state)
       ? "the metadata was restored from a backup: waiting for nodes to report newer changes"
       : undefined;

@@ -3,6 +3,7 @@
  * and helpers that summarize the state of a pod or a cluster. Pure.
  */
 
+import { countOf } from "../../node/base/text/count-of.ts";
 import { escapeControls } from "../../node/base/text/escape-controls.ts";
 import type { Finding } from "../../node/meta/api/findings-api.ts";
 import { specInForce } from "../api/v1alpha1/cluster/stored-spec.ts";
@@ -145,7 +146,7 @@ const MAX_POD_FINDINGS = 10;
 /** Findings about the pods and the PikaCluster, for `kubectl pika status`. */
 export function listClusterFindings(cluster: ClusterObject, pods: readonly Pod[]): Finding[] {
   const unready = pods.filter((pod) => !isReady(pod) && pod.status?.phase !== "Succeeded");
-  const more = `${unready.length - MAX_POD_FINDINGS} more pods are not ready`;
+  const more = `${countOf(unready.length - MAX_POD_FINDINGS, "more pod is", "more pods are")} not ready`;
   return [
     ...unready.slice(0, MAX_POD_FINDINGS).map(describeUnreadyPod),
     ...(unready.length > MAX_POD_FINDINGS ? [makeFinding("PodNotReady", { title: more, text: more })] : []),

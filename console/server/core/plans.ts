@@ -4,6 +4,7 @@
  * It runs only if the new plan has no `effects` that the confirmed plan lacked.
  */
 
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import { andMore } from "../../../node/base/text/list-some.ts";
 import type { NamedBackup } from "../../../node/meta/api/backup-api.ts";
@@ -11,7 +12,6 @@ import type { DrainPreview, HandOverPreview } from "../../../node/meta/api/insig
 import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { CancelReply, MovesReply } from "../../../node/meta/api/moves-api.ts";
 import { REPLACEMENT_OWNER } from "../../../node/meta/api/replacement-api.ts";
-import { formatCount } from "../../../operator/cli/output.ts";
 import { DRAIN_OWNER, explainKept } from "../../../operator/cli/steps/node-steps.ts";
 import { joinNames } from "../../../operator/diagnosis/wording.ts";
 import { findFirstCopy } from "../../../operator/manager/backup/core/backup-moments.ts";
@@ -43,13 +43,13 @@ export function planHandOver(node: NodeReply, preview: HandOverPreview): Plan {
   const { name } = node;
   const { leads, kept, successors, tables } = preview;
   const keeping = tables.filter((table) => table.kept > 0).map(({ table }) => table);
-  const stuck = `No follower can take ${formatCount(kept, "slot")} of ${joinNames(keeping)} now. They pause if ${name} stops, so it will not be safe to stop.`;
+  const stuck = `No follower can take ${countOf(kept, "slot")} of ${joinNames(keeping)} now. They pause if ${name} stops, so it will not be safe to stop.`;
   const ending = kept === 0 ? "then leads nothing" : "gets no further slots";
   return {
     title: `Hand over the slots of ${name}`,
-    summary: `${name} leads ${formatCount(leads, "slot")}. Followers take them over without losing a write. Their caches may be warmed first, for up to a minute. ${name} ${ending} until it restarts or you undo this.`,
+    summary: `${name} leads ${countOf(leads, "slot")}. Followers take them over without losing a write. Their caches may be warmed first, for up to a minute. ${name} ${ending} until it restarts or you undo this.`,
     verb: `handover ${name}`,
-    steps: successors.map((successor) => `${name} → ${successor.node}: ${formatCount(successor.slots, "leader")}`),
+    steps: successors.map((successor) => `${name} → ${successor.node}: ${countOf(successor.slots, "leader")}`),
     warnings: when(kept > 0 && kept < leads, stuck),
     blockers: node.isAlive
       ? [
@@ -89,7 +89,7 @@ export function planDrain(
     "To shrink the cluster for good, lower the number of nodes instead. That chooses, drains and removes a node.";
   return {
     title: `Drain ${name}`,
-    summary: `${name} holds ${formatCount(replicas, "replica")}. ${moving} to other nodes, and it gets no new ones. ${sumUp(preview)}`,
+    summary: `${name} holds ${countOf(replicas, "replica")}. ${moving} to other nodes, and it gets no new ones. ${sumUp(preview)}`,
     verb: `drain ${name}`,
     steps: listMoves(preview),
     warnings: isHopeless ? [] : stuck,
@@ -136,10 +136,10 @@ export function planCancel(moves: MovesReply, preview: CancelReply): Plan {
   const copying = moves.moves.filter(({ stage }) => stage === "copying" || (stage === "planned" && pending > 0));
   return {
     title: "Cancel the moves",
-    summary: `${formatCount(cancelled, "move")} will be cancelled, and what they have copied is discarded. No move starts until a rebalance, a drain, or a change of the placement in a spec.`,
+    summary: `${countOf(cancelled, "move")} will be cancelled, and what they have copied is discarded. No move starts until a rebalance, a drain, or a change of the placement in a spec.`,
     verb: "cancel",
     steps: listRoutes(copying).map((route) => `Cancel ${route}`),
-    warnings: when(finishing > 0, `${formatCount(finishing, "move")} past the hand-over will finish.`),
+    warnings: when(finishing > 0, `${countOf(finishing, "move")} past the hand-over will finish.`),
     blockers: when(cancelled === 0, "There is no move to cancel."),
     effects: effectsOf(moves),
   };
@@ -171,7 +171,7 @@ export function planBackup(
     ...when(isTaken, `Backup ${name} exists already: choose another name.`),
     ...when(
       unledCount > 0,
-      `${noMoment} no leader serves ${formatCount(unledCount, "slot")} of ${joinNames(unled.map((table) => table.name))}. \`pika status\` says what to do.`,
+      `${noMoment} no leader serves ${countOf(unledCount, "slot")} of ${joinNames(unled.map((table) => table.name))}. \`pika status\` says what to do.`,
     ),
     ...when(firstCopy, `${noMoment} ${firstCopy?.message}. Try again when that copy is done.`),
   ];
@@ -179,10 +179,7 @@ export function planBackup(
     title: `Back up as ${name}`,
     summary: `The present moment of the archive gets the name ${name}, by which it can be restored within the retention period.`,
     verb: ["backup create", name, ...(tables ?? []).map((table) => `--table ${table}`)].join(" "),
-    steps: when(
-      backup && included.length > 0,
-      `Back up ${formatCount(included.length, "table")}: ${joinNames(included)}`,
-    ),
+    steps: when(backup && included.length > 0, `Back up ${countOf(included.length, "table")}: ${joinNames(included)}`),
     warnings: [
       ...when(backup?.problem, toSentence(`the backup is ${backup?.health}: ${backup?.problem?.message}`)),
       ...when(backup && target.namespace, NO_RESOURCE),
@@ -198,7 +195,7 @@ function when(condition: unknown, text: string): string[] {
 }
 
 function sumUp({ count, bytes }: Moves): string {
-  return `${formatCount(count, "move")} will copy ${formatBytes(bytes)}.`;
+  return `${countOf(count, "move")} will copy ${formatBytes(bytes)}.`;
 }
 
 function listMoves({ count, moves, nodes }: Moves): string[] {
@@ -206,9 +203,9 @@ function listMoves({ count, moves, nodes }: Moves): string[] {
     .filter(({ before, after }) => before.replicas !== after.replicas)
     .map(({ name, before, after }) => {
       const sizes = `${formatBytes(before.bytes)} → ${formatBytes(after.bytes)}`;
-      return `${name} goes from ${before.replicas} to ${formatCount(after.replicas, "replica")} (${sizes})`;
+      return `${name} goes from ${before.replicas} to ${countOf(after.replicas, "replica")} (${sizes})`;
     });
-  const unlisted = when(count > moves.length, `and ${formatCount(count - moves.length, "more move")}`);
+  const unlisted = when(count > moves.length, `and ${countOf(count - moves.length, "more move")}`);
   return [...listRoutes(moves), ...unlisted, ...changes];
 }
 
@@ -216,7 +213,7 @@ function listRoutes(moves: Moves["moves"]): string[] {
   const routes = [...Map.groupBy(moves, ({ from, to }) => `${from} → ${to ?? "removed"}`)].map(([route, group]) => {
     const bytes = group.reduce((sum, move) => sum + move.bytes, 0);
     const tables = joinNames([...new Set(group.map(({ table }) => table))]);
-    return `${route}: ${formatCount(group.length, "replica")} of ${tables} (${formatBytes(bytes)})`;
+    return `${route}: ${countOf(group.length, "replica")} of ${tables} (${formatBytes(bytes)})`;
   });
   const more = andMore(routes.length - MAX_ROUTES).map((line) => `${line} pairs of nodes`);
   return [...routes.slice(0, MAX_ROUTES), ...more];

@@ -1,12 +1,12 @@
 /** The findings of a cluster, a table or a node as the page shows them, with the health in one sentence. Pure. */
 
+import { countOf } from "../../../node/base/text/count-of.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { TableReply } from "../../../node/meta/api/manager-api.ts";
 import { renderCommands } from "../../../operator/diagnosis/commands.ts";
 import { gatherFindings } from "../../../operator/diagnosis/gather-findings.ts";
 import { judgeHealth } from "../../../operator/diagnosis/health.ts";
 import { mergeFindings } from "../../../operator/diagnosis/remarks.ts";
-import { countOf } from "../../../operator/diagnosis/wording.ts";
 import type { Action, Health, Problem } from "../../api/views.ts";
 import type { Snapshot, Target } from "./snapshot.ts";
 import { toSentence } from "./wording.ts";

@@ -3,6 +3,8 @@
  * Pure. People write split keys as text, and keys compare as the unsigned bytes of their UTF-8 form.
  */
 
+import { countOf } from "../../base/text/count-of.ts";
+
 export const MAX_SPLIT_KEYS = 1023;
 export const MAX_SPLIT_KEY_BYTES = 256;
 
@@ -64,7 +66,8 @@ export function splitKeysOf(firstKeys: readonly string[]): string[] {
 
 /** Checks that `firstKeys`, in any order, map every key to exactly one of `slots` slots. Returns the error, or undefined. */
 export function findFirstKeysFault(firstKeys: readonly string[], slots: number): string | undefined {
-  if (firstKeys.length !== slots) return `has ${firstKeys.length} keys, and the table has ${slots} slots`;
+  if (firstKeys.length !== slots)
+    return `has ${countOf(firstKeys.length, "key")}, and the table has ${countOf(slots, "slot")}`;
   const distinct = new Set(decodeFirstKeys(firstKeys).map((key) => key.toString("latin1")));
   if (distinct.size < slots) return "has a key twice";
   return distinct.has("") ? undefined : "lacks the empty key, at which the first range starts";

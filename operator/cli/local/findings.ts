@@ -5,6 +5,7 @@
  */
 
 import { join } from "node:path";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { quoteWord } from "../../../node/base/text/quote-word.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { makeFinding } from "../../diagnosis/finding.ts";
@@ -63,7 +64,7 @@ function describeRestart(exit: RecordedExit, node: string | undefined, nowMs: nu
     ...(count >= CRASH_LOOP_COUNT && {
       severity: "warning",
       title: `${node ?? name} keeps crashing`,
-      figures: [`it has exited ${count} times in a row`],
+      figures: [`it has exited ${countOf(count, "time")} in a row`],
     }),
   });
 }

@@ -12,6 +12,7 @@ import { hostPort } from "../../../node/base/network/host-port.ts";
 import { HttpClient } from "../../../node/base/network/http-client.ts";
 import type { OptionTable } from "../../../node/base/options.ts";
 import { isRunning, markOf } from "../../../node/base/process/process-mark.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { quoteWord } from "../../../node/base/text/quote-word.ts";
 import { formatProblem, type Manifest, type ManifestFile, readManifest } from "../../api/v1alpha1/manifest.ts";
 import { declaredModeOf } from "../../api/v1alpha1/table/consistency.ts";
@@ -493,7 +494,9 @@ export function describeReady(
     const declared = declaredModeOf(table);
     const mode = declared === "Synchronous" ? "" : `, ${declared.toLowerCase()}`;
     const hasKept = keptPasswords.includes(name);
-    lines.push(`  table ${name}: ${slots} slots × ${replicas}${mode}   ${client}${describeLogin(table, hasKept)}`);
+    lines.push(
+      `  table ${name}: ${typeof slots === "number" ? countOf(slots, "slot") : `${slots} slots`} × ${replicas}${mode}   ${client}${describeLogin(table, hasKept)}`,
+    );
     lines.push(...describeBinding(connectionSecret, "    ").map((line) => (hasKept ? `${line} (not updated)` : line)));
     for (const login of table.logins ?? []) {
       lines.push(`    user ${login.name}   ${client}${describeLogin(login)}`);

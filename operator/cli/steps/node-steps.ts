@@ -1,10 +1,10 @@
 /** `pika drain` and `pika retire`, which remove a node from a cluster. */
 
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import type { DrainPreview } from "../../../node/meta/api/insight-api.ts";
 import type { NodeReply, StatusReply, TableHolding } from "../../../node/meta/api/manager-api.ts";
 import type { DrainRequest, NodeStepReply, RetireRequest } from "../../../node/meta/api/node-steps-api.ts";
-import { formatCount } from "../output.ts";
 import { atEpoch, type StepDeps, untilAnswered } from "./at-epoch.ts";
 import { awaitMoves } from "./move-wait.ts";
 
@@ -25,7 +25,7 @@ export const DRAIN_OWNER = "cli";
 /** Says how many replicas a drain cannot move, and why, in one clause each. Empty if all can move. */
 export function explainKept({ replicas, kept, obstacles }: DrainPreview): string[] {
   if (kept === 0) return [];
-  return [`${kept} of its ${formatCount(replicas, "replica")} cannot move now`, ...obstacles.map(({ text }) => text)];
+  return [`${kept} of its ${countOf(replicas, "replica")} cannot move now`, ...obstacles.map(({ text }) => text)];
 }
 
 /**
@@ -49,7 +49,7 @@ export async function runDrain(
   output.line(`${node.name} is draining: it gets no new replicas`);
   if (node.replicas > 0) {
     const warnings = explainKept(await untilAnswered(deps, () => source.previewDrain(node.id)));
-    const held = `it holds ${formatCount(node.replicas, "replica")} and leads ${formatCount(node.leads, "slot")}`;
+    const held = `it holds ${countOf(node.replicas, "replica")} and leads ${countOf(node.leads, "slot")}`;
     output.line(warnings.length === 0 ? `${held}; they move to other nodes:` : `${held}:`);
     output.table(["TABLE", "REPLICAS", "LEADS", "NOWHERE ELSE"], (node.tables ?? []).map(holdingRow));
     for (const warning of warnings) output.line(`warning: ${warning}`);

@@ -10,6 +10,7 @@
  */
 
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
+import { countOf, pluralize } from "../../../node/base/text/count-of.ts";
 import type { RestartSafetyReply } from "../../../node/meta/api/manager-api.ts";
 import { statusOf } from "../../kube/api-error.ts";
 import { PODS } from "../../resources/kinds.ts";
@@ -86,7 +87,10 @@ export async function restartPod(step: PodRestart, call: RestartCall): Promise<B
   if (!runtime.isLeading) return undefined;
   const eviction = await evict(step, call, false);
   if (!eviction.isDone) return eviction.blocker;
-  const pause = interrupted > 0 ? `; ${interrupted} slots without another in-sync replica are interrupted` : "";
+  const pause =
+    interrupted > 0
+      ? `; ${countOf(interrupted, "slot")} without another in-sync replica ${pluralize(interrupted, "is", "are")} interrupted`
+      : "";
   recordRestart(call, interrupted > 0 ? "Warning" : "Normal", `restarting ${name}${pause}`);
   if (step.batch && interrupted === 0) await restartBatch(step.pod, step.batch, call);
   return undefined;
@@ -109,7 +113,7 @@ async function judgeRestart(
   if (spec.update.allowInterruption) return { interrupted: blockerCount };
   const [first] = blockers;
   const why = first ? ` (${first.table} slot ${first.slot}: ${first.reason})` : "";
-  const blocker = retry("RestartUnsafe", `${name}: ${blockerCount} slots would refuse writes${why}`);
+  const blocker = retry("RestartUnsafe", `${name}: ${countOf(blockerCount, "slot")} would refuse writes${why}`);
   return { blocker, interrupted: blockerCount };
 }
 

@@ -11,6 +11,7 @@
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { statusOf } from "../../kube/api-error.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import { CLAIMS, NODES, PIKA_CLUSTERS, PODS, VOLUMES } from "../../resources/kinds.ts";
@@ -221,7 +222,7 @@ async function confirmNode(pod: Pod, { observation, connect }: ReplacementCall):
     if (!node?.isDiskDispensable) return undefined;
     return node.replicas === 0
       ? "all its replicas were rebuilt on other nodes"
-      : `other nodes lead all ${node.replicas} slots that it still holds`;
+      : `other nodes lead all ${countOf(node.replicas, "slot")} that it still holds`;
   } catch (error) {
     if (isTransient(error)) return undefined;
     throw error;

@@ -1,11 +1,11 @@
 /** Reports nodes that do not serve. Also reports drains and leader evictions, which the user may have forgotten to undo. Pure. */
 
+import { countOf } from "../../../node/base/text/count-of.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import { REPLACEMENT_FIELD, REPLACEMENT_OWNER, VOLUME_DRAIN_OWNER } from "../../../node/meta/api/replacement-api.ts";
 import { describeBusy, describeBusyCause, type NodeBusy } from "../../../node/meta/reports/node-busy.ts";
 import type { Member, RuleInput } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
-import { countOf } from "../wording.ts";
 
 export function findOutages({ nodes }: RuleInput): Finding[] {
   return nodes.flatMap((node) => {

@@ -1,12 +1,12 @@
 /** Previews of a hand-over and of a drain. Each runs the real operation's pure planners on a state that is never committed. */
 
 import { present } from "../../../node/base/assert.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import { listSome } from "../../../node/base/text/list-some.ts";
 import type { DrainPreview, HandOverPreview } from "../../../node/meta/api/insight-api.ts";
 import type { Blocker } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import type { SlotAssignment } from "../../../node/meta/topology/topology.ts";
-import { countOf } from "../../diagnosis/wording.ts";
 import { lacksMajority } from "../consensus/core/majorities.ts";
 import { type ClusterState, findNode } from "../core/cluster-state.ts";
 import { findSlots, leaderNodeOf, type PlacedSlot, slotsLedBy } from "../core/slot-changes.ts";

@@ -6,6 +6,7 @@
  */
 
 import { isSameData } from "../../../node/base/plain-data.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import {
   type DeleteTableRequest,
   MAX_POSITIONS,
@@ -273,7 +274,7 @@ function replicasFault({ consistency, replicas, minInSyncReplicas = 0 }: TableSp
 
 function changeFault(state: ClusterState, { table }: TableRecord, spec: TableSpec): DesiredResult | undefined {
   if (spec.slots !== table.slots) {
-    const message = `table ${table.name} has ${table.slots} slots, and that number cannot be changed`;
+    const message = `table ${table.name} has ${countOf(table.slots, "slot")}, and that number cannot be changed`;
     return refuse("Immutable", message, "spec.slots");
   }
   if (consensusOf(state, table.id) === undefined || (spec.leaders ?? "Spread") === (table.leaders ?? "Spread"))

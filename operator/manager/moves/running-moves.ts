@@ -5,6 +5,7 @@
  */
 
 import { present } from "../../../node/base/assert.ts";
+import { countOf } from "../../../node/base/text/count-of.ts";
 import type { Blocker } from "../../../node/meta/api/moves-api.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import { isBarred } from "../../../node/meta/lease-rules.ts";
@@ -143,7 +144,7 @@ export class RunningMoves {
         waiting.flatMap(({ behind }) => behind.map(({ node }) => node)),
       ),
     );
-    const text = `${waiting.length} replicas stay until those on ${late} have caught up: check the links and disks there`;
+    const text = `${countOf(waiting.length, "replica stays", "replicas stay")} until those on ${late} have caught up: check the links and disks there`;
     return [
       {
         reason: "NodeAway",
@@ -182,7 +183,7 @@ export class RunningMoves {
       .filter((slot) => lacksEligibleSuccessor(state, slot));
     if (waiting.length === 0) return [];
     const relieved = namesOf(state, waiting.flatMap(stayingNodesOf));
-    const text = `${waiting.length} replicas stay because they lead and ${listNames(relieved)} may not: run \`pika handover ${relieved[0]} --undo\``;
+    const text = `${countOf(waiting.length, "replica stays because it leads", "replicas stay because they lead")} and ${listNames(relieved)} may not: run \`pika handover ${relieved[0]} --undo\``;
     return [{ reason: "NodeAway", text, nodes: namesOf(state, waiting.map(leaderNodeOf)) }];
   }
 

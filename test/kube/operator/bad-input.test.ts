@@ -166,7 +166,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
 
   test("tables that are blocked by too few nodes or by a duplicate tableName become Ready once the cause is removed", async () => {
     await place.apply([table("wide", { replicas: 2 }), table("twin", { tableName: "default" })]);
-    await says("pikatables", "wide", { type: "Reconciling", reason: "InsufficientCapacity", words: "has 1 nodes" });
+    await says("pikatables", "wide", { type: "Reconciling", reason: "InsufficientCapacity", words: "has 1 node," });
     await says("pikatables", "twin", { type: "Reconciling", reason: "Conflict", words: "default is older" });
     await edit({ progressDeadlineSeconds: 10, nodes: { replicas: 2 } });
     await says("pikatables", "twin", { type: "Stalled", reason: "Conflict", words: "default is older" });

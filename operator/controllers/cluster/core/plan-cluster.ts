@@ -5,6 +5,7 @@
  */
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import type { PutClusterRequest } from "../../../../node/meta/api/manager-api.ts";
 import { failoverOf } from "../../../api/v1alpha1/cluster/failover.ts";
 import { heldLevelOf } from "../../../api/v1alpha1/cluster/held-level.ts";
@@ -519,7 +520,8 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
   const { spec, manager } = observation;
   if (spec.suspend) {
     const left = observation.pods.length;
-    const result = left === 0 ? COMPLETE : waitFor("Suspending", `${left} pods have not stopped yet`);
+    const result =
+      left === 0 ? COMPLETE : waitFor("Suspending", `${countOf(left, "pod has", "pods have")} not stopped yet`);
     return [{ task: "nodes", result }];
   }
   const etcd = etcdIsManaged(blueprint) ? judgeEtcd(observation, etcdReplicas(blueprint)) : COMPLETE;
@@ -614,7 +616,7 @@ function judgeCounts(observation: ClusterObservation): TaskResult {
   if (nodes.ready < wantedCount)
     return retry("WaitingForNodes", `the managers know of ${nodes.ready} of ${wantedCount} ready nodes`);
   if (tables.ready < tables.total)
-    return retry("TablesNotReady", `${tables.ready} of ${tables.total} tables are ready`);
+    return retry("TablesNotReady", `${tables.ready} of ${countOf(tables.total, "table is", "tables are")} ready`);
   const [late] = [...(behind?.config ?? []), ...(behind?.credentials ?? [])];
   return late === undefined
     ? COMPLETE

@@ -8,6 +8,7 @@
  * - Pods that restart together in a batch therefore all belong to one StatefulSet.
  */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import { INPUT_HASH, type Role } from "../../../resources/child-names.ts";
 import { type ClusterBlueprint, etcdIsManaged } from "../../../resources/cluster-blueprint.ts";
 import { inputHash } from "../../../resources/pod-inputs.ts";
@@ -70,7 +71,8 @@ export function planUpdate(
   if (!suspend && !update.paused) for (const set of findRefused(observation, blueprint, roles)) openSets.add(set);
   if (!suspend) for (const set of findStaleEmpty(observation, blueprint, roles)) openSets.add(set);
   if (!turn || suspend || update.paused) return { result: COMPLETE, openSets, outdatedCount };
-  const wait = (why: string) => waitFor("Updating", `${outdatedCount} pods need a restart: ${why}`);
+  const wait = (why: string) =>
+    waitFor("Updating", `${countOf(outdatedCount, "pod needs", "pods need")} a restart: ${why}`);
   const hash = inputHash(blueprint, turn.role);
   const broken = turn.pods.find((pod) => !isReady(pod));
   const blocker = broken
@@ -291,6 +293,6 @@ function findWeakSlots(observation: ClusterObservation): string | undefined {
     return "not all nodes have reported to the managers as ready yet";
   }
   const { leaderless, behind } = weakSlots(manager.status.slots);
-  if (leaderless > 0) return `${leaderless} slots have no leader`;
-  return behind > 0 ? `${behind} slots have a replica that is not in sync` : undefined;
+  if (leaderless > 0) return `${countOf(leaderless, "slot has", "slots have")} no leader`;
+  return behind > 0 ? `${countOf(behind, "slot has", "slots have")} a replica that is not in sync` : undefined;
 }

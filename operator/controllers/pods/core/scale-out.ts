@@ -9,6 +9,7 @@
  *   After an older refusal, the expansion may have become possible.
  */
 
+import { countOf } from "../../../../node/base/text/count-of.ts";
 import { listSome } from "../../../../node/base/text/list-some.ts";
 import type { NodeReply } from "../../../../node/meta/api/manager-api.ts";
 import { BUSY_MINUTES, BUSY_PERCENT, type ReliefBlocker } from "../../../../node/meta/api/pressure-api.ts";
@@ -111,7 +112,7 @@ export function planScaleOut(
   const isBoundToZones = manager.tables.some(({ replicas, spec }) => replicas >= zones.length || spec.placement?.zones);
   if (nextCount <= nodeCount || (nextCount < fullCount && isBoundToZones && !helped.every(getsNode))) {
     const remedy = `raise spec.nodes.maxReplicas to ${fullCount} or more`;
-    const message = `${describeNeeds(helped)}, and the cluster has ${nodeCount} nodes: ${remedy}`;
+    const message = `${describeNeeds(helped)}, and the cluster has ${countOf(nodeCount, "node")}: ${remedy}`;
     return block({ reason: "MaxReplicasReached", message });
   }
   const confirmed = helped.filter(({ isUnconfirmed }) => !isUnconfirmed);

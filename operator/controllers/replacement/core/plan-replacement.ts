@@ -9,6 +9,7 @@
  */
 
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
+import { countOf, pluralize } from "../../../../node/base/text/count-of.ts";
 import type { VolumeState, VolumesStatus } from "../../../api/v1alpha1/cluster/volume-changes.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
 import { CREATED_FOR } from "../../../resources/child-names.ts";
@@ -145,7 +146,7 @@ function reportStopped(surveys: readonly Survey[]): Condition | undefined {
     if (left.length === 0 || !members.some(({ claim }) => claim?.metadata.annotations?.[CREATED_FOR])) continue;
     const field = `${STORAGE_FIELDS[role]}.replaceWith`;
     const remedy = isRequested ? `remove ${field} and add it again` : `repeat the class and size in ${field}`;
-    const message = `${left.length} of ${members.length} ${role} volumes lack StorageClass "${target.storageClassName}": to replace them, ${remedy}`;
+    const message = `${left.length} of ${countOf(members.length, `${role} volume`)} ${pluralize(left.length, "lacks", "lack")} StorageClass "${target.storageClassName}": to replace them, ${remedy}`;
     return makeCondition("ReplacingVolumes", false, { reason: "Stopped", message });
   }
   return undefined;

@@ -2,6 +2,7 @@
 
 import { assert } from "../../../../node/base/assert.ts";
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
+import { countOf, pluralize } from "../../../../node/base/text/count-of.ts";
 import type { TableDeclaration, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { describeReadOnly } from "../../../../node/meta/tables/read-only.ts";
 import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
@@ -171,7 +172,7 @@ function planSpec(observation: TableObservation, known: TableReply | undefined, 
     return { blocker: users.faults[0] ?? waiting, desired: undefined, known, isApplied: true };
   }
   if (known && !spec.replicaOf && known.spec.slots !== spec.slots) {
-    const message = `spec.slots: the existing table ${known.name} has ${known.spec.slots} slots, which cannot be changed`;
+    const message = `spec.slots: the existing table ${known.name} has ${countOf(known.spec.slots, "slot")}, which cannot be changed`;
     return { blocker: fail("Immutable", message), desired: undefined, known };
   }
   if (isTooOld(observation.cluster) && !suitsOldManagers(known, spec)) {
@@ -263,7 +264,7 @@ function findCapacityFault({ spec, cluster }: TableObservation): Blocker | undef
   const replicas = specInForce(cluster)?.nodes.replicas;
   const nodes = cluster && replicas !== undefined ? keptNodeCount(cluster, replicas) : undefined;
   if (nodes !== undefined && (spec.replicas ?? 1) > nodes) {
-    const message = `spec.replicas is ${spec.replicas}; the cluster has ${nodes} nodes, one replica each at most`;
+    const message = `spec.replicas is ${spec.replicas}; the cluster has ${countOf(nodes, "node")}, one replica each at most`;
     return waitFor("InsufficientCapacity", message);
   }
   if (
@@ -271,11 +272,11 @@ function findCapacityFault({ spec, cluster }: TableObservation): Blocker | undef
     spec.consistency === "Consistent" &&
     (spec.replicas ?? DEFAULT_CONSISTENT_REPLICAS) > nodes
   ) {
-    const message = `a consistent table has ${DEFAULT_CONSISTENT_REPLICAS} replicas by default, and the cluster has ${nodes} nodes: add nodes, or set spec.replicas to 1`;
+    const message = `a consistent table has ${countOf(DEFAULT_CONSISTENT_REPLICAS, "replica")} by default, and the cluster has ${countOf(nodes, "node")}: add nodes, or set spec.replicas to 1`;
     return waitFor("InsufficientCapacity", message);
   }
   if (nodes !== undefined && (spec.minInSyncReplicas ?? 0) >= nodes) {
-    const message = `spec.minInSyncReplicas is ${spec.minInSyncReplicas}; the cluster has ${nodes} nodes, too few for a leader and these followers`;
+    const message = `spec.minInSyncReplicas is ${spec.minInSyncReplicas}; the cluster has ${countOf(nodes, "node")}, too few for a leader and these followers`;
     return waitFor("InsufficientCapacity", message);
   }
   return undefined;
@@ -328,7 +329,7 @@ function judgeCounts({ isReady, slots, behind = [], spec }: TableReply): Blocker
   if (!isReady)
     return retry(
       "ReplicasBehind",
-      `${slots.underReplicated} of ${slots.total} slots have a replica that is not in sync`,
+      `${slots.underReplicated} of ${countOf(slots.total, "slot")} ${pluralize(slots.underReplicated, "has", "have")} a replica that is not in sync`,
     );
   const credentials = spec.users ? "users and passwords" : "password";
   const [late] = behind;

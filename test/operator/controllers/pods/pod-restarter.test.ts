@@ -75,7 +75,7 @@ test("a healthy node whose restart would interrupt slots is evicted only with al
     reason: "RestartUnsafe",
   });
   const interrupted = await renew({ isSafe: false, allowInterruption: true });
-  expect(interrupted).toMatchObject({ evicted: 1, reported: expect.stringContaining("1 slots") });
+  expect(interrupted).toMatchObject({ evicted: 1, reported: expect.stringContaining("1 slot without") });
   expect(await renew({ isSafe: false, allowInterruption: false }, true)).toMatchObject({ evicted: 1 });
 });
 

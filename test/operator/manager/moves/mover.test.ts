@@ -81,7 +81,7 @@ describe("moves towards the desired state", () => {
     await relieve(true);
     await play.pass(12_000);
     expect(summaryOf(play)?.obstacles.map(({ text }) => text)).toEqual([
-      `1 replicas stay because they lead and ${leader} may not: run \`pika handover ${leader} --undo\``,
+      `1 replica stays because it leads and ${leader} may not: run \`pika handover ${leader} --undo\``,
     ]);
     await relieve(false);
     await play.pass(4000);

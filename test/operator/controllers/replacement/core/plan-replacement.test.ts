@@ -264,7 +264,7 @@ test("a finished volume replacement does not restart when a scale-out reuses a r
   world.nodeCount = 3;
   expectAtRest(world);
   expect(world.replaced).toEqual(["demo-nodes-0"]);
-  expect(messageOf(world)).toMatch(/1 of 3 node volumes lack .* add it again/);
+  expect(messageOf(world)).toMatch(/1 of 3 node volumes lacks .* add it again/);
   withdraw(world);
   world.settle();
   EDITS.otherClass(world);
