@@ -29,7 +29,7 @@ export async function countKeys(lane: Lane): Promise<TableCounts> {
 /**
  * Returns whether the target has a key other than the journal. If its counts are inexact, SCAN decides.
  * @param hasJournal whether the journal is known to exist.
- * @throws OperatingError `Interrupted` if the counts lack that journal.
+ * @throws OperatingError `Interrupted` if the counts lack that journal, or if only exact counts could decide.
  */
 export async function hasOtherKeys(lane: Lane, hasJournal: boolean): Promise<boolean> {
   const counts = await countKeys(lane);
@@ -39,5 +39,9 @@ export async function hasOtherKeys(lane: Lane, hasJournal: boolean): Promise<boo
     return async (command) => repliesOf(await lane.send(lane.target.entry, [command], database))[0] as Reply;
   };
   const isIgnored = (database: number, key: Buffer) => hasJournal && database === 0 && JOURNAL_KEY.equals(key);
-  return (await scanForDatabases(counts, askIn, isIgnored)).length > 0;
+  const { found, unchecked } = await scanForDatabases(counts, askIn, isIgnored);
+  if (found.length > 0 || unchecked.length === 0) return found.length > 0;
+  throw interrupted(
+    "not checked: whether the target is empty; its counts are not exact, and it refuses SELECT or SCAN",
+  );
 }

@@ -49,6 +49,9 @@ interface ComparerOptions {
   readonly skipsGroups?: boolean;
 }
 
+/** How far the expiry of an imported key may be from the source's. A relative TTL grows by the duration of the copy. */
+export const EXPIRY_LAG_MS = 2000;
+
 /** The memory budget for all replies in flight from both sides. */
 const BUDGET_BYTES = 64 * 1024 * 1024;
 /** A string below this size is read with one GETRANGE, without reserving memory from BUDGET_BYTES. */
@@ -87,24 +90,12 @@ export class KeyComparer {
    * Rejects with `Interrupted` after a temporary failure, such as a broken connection. Permanent server errors are passed on too.
    */
   compare(key: Buffer): Promise<KeyVerdict> {
-    return this.#judge(key, "value");
+    return this.#compare(key, "value").catch(toVerdict);
   }
 
   /** Like `compare`, but values of the same type and length count as equal. */
   compareOutline(key: Buffer): Promise<KeyVerdict> {
-    return this.#judge(key, "outline");
-  }
-
-  async #judge(key: Buffer, depth: Depth): Promise<KeyVerdict> {
-    try {
-      return await this.#compare(key, depth);
-    } catch (error) {
-      const code = codeOf(error);
-      if (code === "Changed" || /^(WRONGTYPE|NOGROUP|ERR no such key)/.test(errorReplyOf(error)))
-        return { kind: "changing", text: "it changed while it was read" };
-      if (code !== "Refused" && code !== "TooLarge") throw error;
-      return { kind: "unreadable", text: messageOf(error).slice(0, MAX_REASON_LENGTH) };
-    }
+    return this.#compare(key, "outline").catch(toVerdict);
   }
 
   async #compare(key: Buffer, depth: Depth): Promise<KeyVerdict> {
@@ -247,7 +238,16 @@ export class KeyComparer {
   }
 }
 
-async function compareLists(lists: Both<Paged<Buffer>>): Promise<Difference | undefined> {
+/** Converts an error that concerns only one key into its verdict. Rethrows any other error. */
+export function toVerdict(error: unknown): KeyVerdict {
+  const code = codeOf(error);
+  if (code === "Changed" || /^(WRONGTYPE|NOGROUP|ERR no such key)/.test(errorReplyOf(error)))
+    return { kind: "changing", text: "it changed while it was read" };
+  if (code !== "Refused" && code !== "TooLarge") throw error;
+  return { kind: "unreadable", text: messageOf(error).slice(0, MAX_REASON_LENGTH) };
+}
+
+export async function compareLists(lists: Both<Paged<Buffer>>): Promise<Difference | undefined> {
   const mismatch = await findFirstMismatch(lists, (source, target) => source.equals(target));
   if (mismatch === undefined) return undefined;
   const items = contrast<Buffer | undefined>(mismatch, (item) => (item ? quote(item) : "nothing"));
@@ -272,6 +272,6 @@ async function compareFilters(filters: Both<AsyncIterable<FilterChunk>>): Promis
   return differ("value", `the ${part} of the Bloom filter differ`, { values });
 }
 
-function gone(): OperatingError {
+export function gone(): OperatingError {
   return new OperatingError("Changed", "the key has gone");
 }

@@ -8,9 +8,9 @@ import { findNamespaces } from "../../operator/redis/kvrocks.ts";
 import { labelWithLogin } from "../../operator/redis/login-label.ts";
 import { type ImportDeps, Patience, type Printer } from "../../operator/redis/patience.ts";
 import { Server } from "../../operator/redis/server.ts";
-import { findDatabases, identify } from "../../operator/redis/survey.ts";
+import { identify, surveyDatabases } from "../../operator/redis/survey.ts";
 import { formatKeys, formatNumber, quote } from "../../operator/redis/writer/progress.ts";
-import { hasDatabase, inDatabase, introduce } from "../import/import-steps.ts";
+import { describeUnchecked, hasDatabase, inDatabase, introduce } from "../import/import-steps.ts";
 import { isSamePlace, refuseUnknownDatabase } from "../import/preflight.ts";
 import { type CompareDeps, DatabaseComparison, type DatabaseResult } from "./database-comparison.ts";
 import { Findings, formatCounts, type OtherFinding } from "./findings.ts";
@@ -107,7 +107,14 @@ async function chooseDatabases(ends: Both<CompareEnd>, findings: Findings): Prom
     if (named.source !== undefined) break;
     const { server, facts } = ends[side];
     const other = ends[otherSide(side)];
-    for (const [number, count] of await findDatabases(server, facts)) {
+    const { counts, unchecked } = await surveyDatabases(server, facts);
+    if (unchecked.length > 0)
+      found.push({
+        status: "unreadable",
+        subject: "database",
+        text: `not checked: ${describeUnchecked(side, unchecked)}`,
+      });
+    for (const [number, count] of counts) {
       if (chosen.has(number)) continue;
       const what = `the ${side}'s database ${number}${count > 0 ? ` (${formatKeys(count)})` : ""}`;
       if (named.target !== undefined) {

@@ -81,9 +81,16 @@ async function compareGroups(
 async function compareEntries(streams: Both<StreamKey>, infos: Both<Info>): Promise<Difference | undefined> {
   const mismatch = await findFirstMismatch<SourceEntry>(
     mapBoth((side) => readEntries(streams[side], toId(infos[side].get("last-generated-id")))),
-    (source, target) => source.id === target.id && indexOfMismatch(source.fields, target.fields) < 0,
+    isSameEntry,
   );
-  if (mismatch === undefined) return undefined;
+  return mismatch && describeEntryMismatch(mismatch);
+}
+
+export function isSameEntry(source: SourceEntry, target: SourceEntry): boolean {
+  return source.id === target.id && indexOfMismatch(source.fields, target.fields) < 0;
+}
+
+export function describeEntryMismatch(mismatch: Mismatch<SourceEntry>): Difference {
   const { id, side } = locate(mismatch);
   if (side !== undefined) return differ("value", `entry ${id} is only in the ${side}`, { element: id });
   const fields = mapBoth((each) => (mismatch[each] as SourceEntry).fields);

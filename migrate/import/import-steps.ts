@@ -1,7 +1,7 @@
 /** The steps that an import from a server and an import from a file have in common, with the lines that they print. */
 
 import { every } from "../../node/base/clock.ts";
-import { andMore } from "../../node/base/text/list-some.ts";
+import { andMore, listSome } from "../../node/base/text/list-some.ts";
 import { describePlan } from "../../node/meta/safety/step-plan.ts";
 import {
   type Check,
@@ -11,12 +11,12 @@ import {
   isComplete,
   notMade,
 } from "../../node/meta/safety/verdict.ts";
-import type { Address } from "../../operator/redis/address.ts";
+import type { Address, Side } from "../../operator/redis/address.ts";
 import { isApproximate } from "../../operator/redis/approximate-counts.ts";
 import { countKvrocksDatabases } from "../../operator/redis/kvrocks.ts";
 import type { ImportDeps, Printer } from "../../operator/redis/patience.ts";
 import { type Server, unlessRefused } from "../../operator/redis/server.ts";
-import { countKeys, hasStaleCounts, type ServerFacts } from "../../operator/redis/survey.ts";
+import { hasStaleCounts, readKeyCount, type ServerFacts } from "../../operator/redis/survey.ts";
 import { formatKeys, formatNumber, Progress, quote } from "../../operator/redis/writer/progress.ts";
 import type { RoomWatch } from "../../operator/redis/writer/target-room.ts";
 import type { FunctionsOutcome } from "./functions.ts";
@@ -60,12 +60,20 @@ export async function hasDatabase(target: Server, facts: ServerFacts, database: 
   return true;
 }
 
-/** Prints the server's address, product, version and key count. Returns the key count. */
+/** Describes the databases in which the user may neither count nor look, for a line "not checked:". */
+export function describeUnchecked(side: Side, databases: readonly number[]): string {
+  const remedy = "allow SELECT and SCAN, or end the URL with /0 if only that database is wanted";
+  return `whether the ${side} has keys in database ${listSome(databases)}; ${remedy}`;
+}
+
+/** Prints the server's address, product, version and key count. Returns the key count, or 0 if it is unknown. */
 export async function introduce(server: Server, facts: ServerFacts, output: Printer): Promise<number> {
-  const count = await countKeys(server, facts);
+  const known = await readKeyCount(server, facts);
+  const count = known ?? 0;
   const product = `${facts.product}${facts.isSharded ? " Cluster" : ""} ${facts.version}`.trim();
   const bound = isApproximate(facts.info) && count > 0 ? "at most " : "";
-  const size = hasStaleCounts(facts) && count === 0 ? "keys not counted" : `${bound}${formatKeys(count)}`;
+  const isUncounted = known === undefined || (hasStaleCounts(facts) && count === 0);
+  const size = isUncounted ? "keys not counted" : `${bound}${formatKeys(count)}`;
   const ranges = facts.distribution === undefined ? "" : ` in ${facts.distribution.ranges.all.length} ranges`;
   output.line(`${server.address.side}: ${server.address.label}, ${product}, ${size}${ranges}`);
   return count;
@@ -105,7 +113,7 @@ export function noteLossesIn(journal: Journal, database: number): (key: Buffer, 
 export async function importDatabase(job: DatabaseImport, deps: ImportDeps): Promise<DatabaseOutcome> {
   const position = await runPasses(job, deps);
   await conclude(job, position, deps.output);
-  return { hasAllKeys: position.missing + position.stale === 0, lateCount: position.late };
+  return { hasAllKeys: position.missing + position.stale + position.different === 0, lateCount: position.late };
 }
 
 /**
@@ -130,8 +138,8 @@ export function reportFunctions({ copiedCount, kept, failures }: FunctionsOutcom
 }
 
 async function runPasses(job: DatabaseImport, { clock, output }: ImportDeps): Promise<Position> {
-  const { pages, copier, patience, target, journal, from } = job;
-  const passes = new Passes(from, job.isReplacing, { clock, pages, copier, patience, target });
+  const { pages, copier, patience, target, journal, from, beforeFullCheck } = job;
+  const passes = new Passes(from, job.isReplacing, { clock, pages, copier, patience, target, beforeFullCheck });
   journal.write(from);
   const hideProgress = new Progress(clock, () => ({
     phase: passes.position.pass === "copy" ? "copying" : "checking",
@@ -168,18 +176,19 @@ async function runPasses(job: DatabaseImport, { clock, output }: ImportDeps): Pr
 
 async function conclude(job: DatabaseImport, position: Position, output: Printer): Promise<void> {
   const { target, targetFacts, patience } = job;
-  const { copied, late, kept, gone, present, missing, stale, failures } = position;
+  const { copied, late, kept, gone, present, missing, stale, different, failures } = position;
   const parts = [`copied ${formatKeys(copied + late)}`];
   if (late > 0) parts.push(`${formatNumber(late)} of them found missing by the check`);
   if (kept > 0) parts.push(`left ${formatNumber(kept)} as the target had them (--replace overwrites)`);
   if (gone > 0) parts.push(`${formatNumber(gone)} ${job.goneText}`);
   output.line(parts.join("; "));
   const isUncounted = hasStaleCounts(targetFacts) || isApproximate(targetFacts.info);
-  const total = isUncounted ? undefined : await patience.insist(() => countKeys(target, targetFacts));
+  const total = isUncounted ? undefined : await patience.insist(() => readKeyCount(target, targetFacts));
   const inAll = total === undefined ? "" : `, and ${formatNumber(total)} in all`;
   const inTarget = `the target has ${formatNumber(present)} of them${inAll}`;
   output.line(`the source has ${formatKeys(present + missing)}; ${inTarget}`);
   if (stale > 0) output.line(`not replaced: ${formatKeys(stale)}`);
+  if (different > 0) output.line(`kept, and not found equal: ${formatKeys(different)}`);
   for (const failure of failures) output.line(`not copied: ${failure}`);
-  for (const line of andMore(missing + stale - failures.length)) output.line(line);
+  for (const line of andMore(missing + stale + different - failures.length)) output.line(line);
 }

@@ -1,10 +1,11 @@
-/** An import's progress, and the state file from which the next run resumes. The file holds no password and no value. */
+/** An import's progress, and the state file from which the next run resumes. The file holds no password. */
 
 import { hash } from "node:crypto";
 import { readFileSync, rmSync } from "node:fs";
 import { z } from "zod";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { replaceFile } from "../../node/base/files/whole-file.ts";
+import { type WriteCounters, writeCountersSchema } from "./write-counters.ts";
 
 const count = z.int().nonnegative();
 
@@ -29,7 +30,9 @@ const positionSchema = z.object({
   /** `missing` counts the keys that the target lacks. `stale` counts the keys that kept their old value despite `--replace`. */
   missing: count,
   stale: count,
-  /** The first few missing or stale keys, each with its reason. */
+  /** The number of `present` keys that the check pass has compared, and not found equal. */
+  different: count.default(0),
+  /** The first few missing, stale or different keys, each with its reason. */
   failures: z.array(z.string()).readonly(),
 });
 
@@ -38,6 +41,7 @@ const fileSchema = z.object({
   job: z.string(),
   position: positionSchema,
   losses: z.array(z.string()).default([]),
+  sourceCounters: writeCountersSchema.optional(),
 });
 
 /** The journal keeps at most this many messages about partly copied values. */
@@ -60,6 +64,7 @@ export const START: Position = {
   late: 0,
   missing: 0,
   stale: 0,
+  different: 0,
   failures: [],
 };
 
@@ -74,11 +79,11 @@ export function findStart(resumed: Position | undefined, database: number, isInc
 }
 
 /**
- * Returns the position at the start of the check pass. Failures of missing keys are cleared, because the check finds those again.
+ * Returns the position at the start of the check pass. Missing and different keys are cleared, because the check finds those again.
  * Failed overwrites (`stale`) are kept, because it cannot detect them.
  */
 export function restartCheck(position: Position): Position {
-  const counts = { present: 0, missing: 0, failures: position.failures.slice(0, position.stale) };
+  const counts = { present: 0, missing: 0, different: 0, failures: position.failures.slice(0, position.stale) };
   return { ...position, pass: "check", ...START_OF_PASS, ...counts };
 }
 
@@ -89,6 +94,8 @@ export class Journal {
    * would not find the problem again.
    */
   losses: readonly string[] = [];
+  /** The source's write counters from the start of the first run, so that writes between two runs are noticed too. */
+  sourceCounters: WriteCounters | undefined;
   readonly #job: string;
   #position = START;
 
@@ -115,6 +122,7 @@ export class Journal {
       );
     }
     this.losses = file.losses;
+    this.sourceCounters = file.sourceCounters;
     this.#position = file.position;
     if (file.job === this.#job) return file.position;
     throw new OperatingError(
@@ -129,7 +137,8 @@ export class Journal {
     // again, and must not lose its progress in database 3 meanwhile.
     const position = given.database < this.#position.database ? this.#position : given;
     this.#position = position;
-    writeStateFile(this.path, { version: 1, job: this.#job, position, losses: this.losses });
+    const { losses, sourceCounters } = this;
+    writeStateFile(this.path, { version: 1, job: this.#job, position, losses, sourceCounters });
   }
 
   /** Saves a message about a partly copied value in the state file. @throws OperatingError `StateFile` */

@@ -15,6 +15,7 @@ import { buildFilter } from "../../operator/redis/writer/filter-chunks.ts";
 import { type CopyOutcome, type KeyTask, KeyWriter } from "../../operator/redis/writer/key-writer.ts";
 import { buildStream } from "../../operator/redis/writer/stream-builder.ts";
 import { type Elements, type Expiry, takesPayload } from "../../operator/redis/writer/values.ts";
+import { EXPIRY_LAG_MS, KeyComparer, type KeyVerdict } from "../compare/key-comparer.ts";
 import { ByteBudget } from "./byte-budget.ts";
 import { DumpCopier } from "./dump-copier.ts";
 import { EndClocks } from "./end-clocks.ts";
@@ -52,6 +53,7 @@ export class KeyCopier {
   readonly #writer: KeyWriter;
   readonly #dumps: DumpCopier;
   readonly #clocks: EndClocks;
+  readonly #comparer: KeyComparer;
   readonly #budget = new ByteBudget(BUDGET_BYTES);
 
   constructor(ends: Ends, plan: Plan, deps: CopierDeps) {
@@ -60,6 +62,10 @@ export class KeyCopier {
     this.#ends = ends;
     this.#plan = plan;
     this.#reader = new ValueReader(ends.source, plan.source);
+    this.#comparer = new KeyComparer(
+      { source: { server: ends.source, facts: plan.source }, target: { server: ends.target, facts: plan.target } },
+      { expiryToleranceMs: EXPIRY_LAG_MS },
+    );
     const onSent = (sizeBytes: number) => {
       this.sentBytes += sizeBytes;
     };
@@ -90,6 +96,11 @@ export class KeyCopier {
   /** Returns whether the target has the key, and its copy is complete. */
   isInTarget(key: Buffer): Promise<boolean> {
     return this.#writer.isInTarget(key);
+  }
+
+  /** Compares the key's value and expiry in the source and the target. */
+  compare(key: Buffer): Promise<KeyVerdict> {
+    return this.#comparer.compare(key);
   }
 
   /** Deletes the key in the target, including any partly written copy. Returns whether the key existed. Safe to retry. */

@@ -3,7 +3,9 @@
  * The check pass looks up each key in the target, and copies it if it is missing.
  * That catches keys that were created meanwhile, and writes that a failover of the target lost.
  *
- * Invariant: `position` moves past a page only when all keys of that page have been processed.
+ * Invariants:
+ * - `position` moves past a page only when all keys of that page have been processed.
+ * - The check pass compares the value of each key in the target that this run is not known to have written.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
@@ -12,6 +14,8 @@ import type { Patience } from "../../operator/redis/patience.ts";
 import { type Server, unlessRefused } from "../../operator/redis/server.ts";
 import type { CopyOutcome, KeyTask } from "../../operator/redis/writer/key-writer.ts";
 import { quote } from "../../operator/redis/writer/progress.ts";
+import type { KeyVerdict } from "../compare/key-comparer.ts";
+import { identityOf } from "../compare/sides.ts";
 import { type Position, restartCheck } from "./journal.ts";
 import type { KeyCopier } from "./key-copier.ts";
 import type { KeyPages } from "./key-pages.ts";
@@ -19,9 +23,11 @@ import type { KeyPages } from "./key-pages.ts";
 export interface PassDeps {
   readonly clock: Clock;
   readonly pages: Pick<KeyPages, "read">;
-  readonly copier: Pick<KeyCopier, "copy" | "isInTarget" | "sentBytes">;
+  readonly copier: Pick<KeyCopier, "copy" | "compare" | "isInTarget" | "sentBytes">;
   readonly patience: Patience;
   readonly target: Server;
+  /** If set, it runs before the check pass, which then compares every key. */
+  readonly beforeFullCheck?: (() => Promise<void>) | undefined;
 }
 
 interface Task extends KeyTask {
@@ -36,6 +42,8 @@ const TRIES = 3;
  */
 const MAX_REPEATS = 10;
 const NAMED_FAILURES = 20;
+/** If the copy pass leaves more keys than this to be compared, their names are dropped, and all keys are compared. */
+const MAX_UNVERIFIED = 100_000;
 /**
  * With `--replace`, the import redoes this much of its latest work after a connection to the target breaks.
  * A failover may have undone an overwrite. The check pass would not notice, because the key still exists with its old value.
@@ -52,11 +60,16 @@ export class Passes {
   readonly #deps: PassDeps;
   /** With `--replace`, the recent positions to which the import can rewind, oldest first. */
   #recent: { readonly atMs: number; readonly position: Position }[] = [];
+  /** The keys that the check pass must compare. Undefined means all keys. */
+  #unverified: Set<string> | undefined;
 
   constructor(position: Position, isReplacing: boolean, deps: PassDeps) {
     this.position = position;
     this.#isReplacing = isReplacing;
     this.#deps = deps;
+    // A resumed run does not know which keys the earlier run has kept, or what has happened to the target since.
+    const isResumed = position.pass === "check" || position.seen > 0;
+    this.#unverified = isResumed || deps.beforeFullCheck ? undefined : new Set();
   }
 
   /**
@@ -70,6 +83,7 @@ export class Passes {
   async run(): Promise<void> {
     const { clock, target } = this.#deps;
     let isCheckInDoubt = false;
+    if (this.position.pass === "check") await this.#beginCheck();
     for (let repeatsLeft = MAX_REPEATS; ;) {
       const { interruptionCount } = target;
       if (this.#isReplacing) this.#remember(clock.monotonicMs());
@@ -90,11 +104,12 @@ export class Passes {
         repeatsLeft--;
       }
       isCheckInDoubt = false;
-      this.#beginCheck();
+      await this.#beginCheck();
     }
   }
 
-  #beginCheck(): void {
+  async #beginCheck(): Promise<void> {
+    await this.#deps.beforeFullCheck?.();
     this.gapCount = 0;
     this.position = restartCheck(this.position);
   }
@@ -119,7 +134,9 @@ export class Passes {
     const isReplacing = this.#isReplacing && next.pass === "copy";
     let tasks = page.keys.map((key): Task => ({ key, isReplacing, mayBeWritten: false, triesLeft: TRIES }));
     while (tasks.length > 0) {
-      const results = await Promise.allSettled(tasks.map((task) => this.#doKey(task, next)));
+      const results = await Promise.allSettled(
+        tasks.map((task) => (next.pass === "check" ? this.#checkKey(task, next) : this.#copyKey(task, next))),
+      );
       const errors = results.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
       if (errors.length < tasks.length) patience.noteSuccess();
       tasks = tasks.filter((_, index) => results[index]?.status === "rejected");
@@ -131,21 +148,54 @@ export class Passes {
     return true;
   }
 
-  /** Copies or checks one key, and adds the outcome to `counts`. If it rejects, `counts` is unchanged. */
-  async #doKey(task: Task, counts: Position): Promise<void> {
-    const isInTarget = () => unlessRefused(this.#deps.copier.isInTarget(task.key));
-    const isCheck = counts.pass === "check";
-    const outcome = isCheck && (await isInTarget()) ? "kept" : await this.#copy(task);
-    if (typeof outcome === "object") {
-      // The copy has failed. If the target keeps an old value, record that now, because the check pass would not notice it.
-      // A missing key is recorded only in the check pass, which tries to copy it once more.
-      const isStale = task.isReplacing && (await isInTarget());
-      if (isCheck || isStale)
-        noteFailure(counts, isStale ? "stale" : "missing", `${quote(task.key)}: ${outcome.reason}`);
-    } else if (!isCheck) counts[outcome]++;
-    else if (outcome !== "gone") counts.present++;
-    if (isCheck && outcome === "copied") counts.late++;
+  /** Copies one key, and adds the outcome to `counts`. If it rejects, `counts` is unchanged. */
+  async #copyKey(task: Task, counts: Position): Promise<void> {
+    // After a write without a reply, an existing key counts as copied, although it may be the target's own.
+    const isRetry = task.mayBeWritten;
+    const outcome = await this.#copy(task);
+    if (!task.isReplacing && outcome !== "gone" && (outcome !== "copied" || isRetry)) this.#noteUnverified(task.key);
+    if (typeof outcome !== "object") counts[outcome]++;
+    // The overwrite has failed. A missing key is recorded only in the check pass, which tries to copy it once more.
+    else if (task.isReplacing && (await unlessRefused(this.#deps.copier.isInTarget(task.key))))
+      noteFailure(counts, "stale", `${quote(task.key)}: ${outcome.reason}`);
     this.doneOfPage++;
+  }
+
+  /** Checks one key, and adds the outcome to `counts`. If it rejects, `counts` is unchanged. */
+  async #checkKey(task: Task, counts: Position): Promise<void> {
+    const { key } = task;
+    const isInTarget = await unlessRefused(this.#deps.copier.isInTarget(key));
+    let outcome = isInTarget ? "kept" : await this.#copy(task);
+    let difference: string | undefined;
+    if (outcome === "kept" && (isInTarget === false || (this.#unverified?.has(identityOf(key)) ?? true))) {
+      const verdict = await this.#compare(key);
+      const aspect = verdict.kind === "different" ? verdict.aspect : undefined;
+      if (verdict.kind === "absent" || aspect === "extra") outcome = "gone";
+      else if (verdict.kind !== "equal") {
+        if (this.#isReplacing || aspect === "missing")
+          outcome = await this.#copy({ ...task, isReplacing: this.#isReplacing });
+        const finding = verdict.kind === "different" ? "differs (--replace overwrites)" : "cannot be compared";
+        if (outcome === "kept") difference = `the target's key ${finding}: ${verdict.text}`;
+      }
+    }
+    if (typeof outcome === "object") noteFailure(counts, "missing", `${quote(key)}: ${outcome.reason}`);
+    else if (outcome !== "gone") counts.present++;
+    if (difference !== undefined) noteFailure(counts, "different", `${quote(key)}: ${difference}`);
+    if (outcome === "copied") counts.late++;
+    this.doneOfPage++;
+  }
+
+  #noteUnverified(key: Buffer): void {
+    if (this.#unverified !== undefined && this.#unverified.add(identityOf(key)).size > MAX_UNVERIFIED)
+      this.#unverified = undefined;
+  }
+
+  /** Compares a key again if it has changed while it was read, because it may just have expired. */
+  async #compare(key: Buffer): Promise<KeyVerdict> {
+    for (let tries = 1; ; tries++) {
+      const verdict = await this.#deps.copier.compare(key);
+      if (verdict.kind !== "changing" || tries === TRIES) return verdict;
+    }
   }
 
   async #copy(task: Task): Promise<CopyOutcome | { readonly reason: string }> {
@@ -160,7 +210,7 @@ export class Passes {
   }
 }
 
-function noteFailure(counts: Position, kind: "stale" | "missing", text: string): void {
+function noteFailure(counts: Position, kind: "stale" | "missing" | "different", text: string): void {
   counts[kind]++;
   if (counts.failures.length < NAMED_FAILURES) counts.failures = [...counts.failures, text];
 }

@@ -126,16 +126,20 @@ export function isSamePlace(ends: Ends, facts: Facts): boolean {
   return source === target;
 }
 
-/** Identifies a table by its id. Any other server is identified by its cluster's node ids, or else its `run_id`, or else its address. */
+/** Whether the source and the target are databases of one server, cluster or table. */
+export function isSameServer(ends: Ends, facts: Facts): boolean {
+  return identifyServer(ends.source, facts.source) === identifyServer(ends.target, facts.target);
+}
+
 function identifyEnds(ends: Ends, facts: Facts): Record<Side, string> {
-  const identifyEnd = (side: Side): string => {
-    const { address, otherNodes } = ends[side];
-    const { info } = facts[side];
-    const ids = otherNodes.map(({ id }) => id).sort();
-    const server = info.get("table_id") || ids.join() || info.get("run_id") || `${address.host}:${address.port}`;
-    return `${server} ${address.database ?? 0}`;
-  };
+  const identifyEnd = (side: Side) => `${identifyServer(ends[side], facts[side])} ${ends[side].address.database ?? 0}`;
   return { source: identifyEnd("source"), target: identifyEnd("target") };
+}
+
+/** Identifies a table by its id. Any other server is identified by its cluster's node ids, or else its `run_id`, or else its address. */
+function identifyServer({ address, otherNodes }: Server, { info }: ServerFacts): string {
+  const ids = otherNodes.map(({ id }) => id).sort();
+  return info.get("table_id") || ids.join() || info.get("run_id") || `${address.host}:${address.port}`;
 }
 
 /** Returns a few keys of the source. This also checks that each master answers SCAN. */

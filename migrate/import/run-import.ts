@@ -5,21 +5,23 @@
 
 import { OperatingError } from "../../node/base/errors.ts";
 import { DRY_RUN_END } from "../../node/meta/safety/step-plan.ts";
-import { checkNone, checkThat } from "../../node/meta/safety/verdict.ts";
+import { checkNone, checkThat, notMade, PASSED } from "../../node/meta/safety/verdict.ts";
 import type { ImportOptions } from "../../operator/cli/import-verb.ts";
 import { readAddress } from "../../operator/redis/address.ts";
 import { findNamespaces } from "../../operator/redis/kvrocks.ts";
 import { labelWithLogin } from "../../operator/redis/login-label.ts";
 import { type ImportDeps, Patience, type Printer } from "../../operator/redis/patience.ts";
 import { Server } from "../../operator/redis/server.ts";
-import { findDatabases } from "../../operator/redis/survey.ts";
+import { surveyDatabases } from "../../operator/redis/survey.ts";
 import { formatKeys } from "../../operator/redis/writer/progress.ts";
 import { RoomWatch } from "../../operator/redis/writer/target-room.ts";
 import { copyFunctions } from "./functions.ts";
 import {
   announce,
   checkEvictions,
+  type DatabaseImport,
   type DatabaseOutcome,
+  describeUnchecked,
   hasDatabase,
   importDatabase,
   inDatabase,
@@ -28,11 +30,12 @@ import {
   report,
   reportFunctions,
 } from "./import-steps.ts";
-import { findStart, Journal, type Position } from "./journal.ts";
+import { findStart, Journal } from "./journal.ts";
 import { KeyCopier } from "./key-copier.ts";
 import { KeyPages } from "./key-pages.ts";
-import { type Ends, type Plan, preflight } from "./preflight.ts";
+import { type Ends, isSameServer, type Plan, preflight } from "./preflight.ts";
 import { ScanPace } from "./scan-pace.ts";
+import { SourceWatch } from "./source-watch.ts";
 
 interface Job extends Ends {
   readonly options: ImportOptions;
@@ -45,7 +48,14 @@ interface Job extends Ends {
 interface Databases {
   readonly copied: readonly number[];
   readonly leftOut: readonly string[];
+  /** The source's databases that may have keys, but that its user may not examine. */
+  readonly unchecked: readonly number[];
 }
+
+const REMEDIES = {
+  written: "stop its writers, empty the target and import again, or use --follow, which copies the changes too",
+  unknown: "run pika compare, or use --follow, which copies the changes too",
+};
 
 /**
  * Runs the import, and returns whether the target has all of the source's data.
@@ -82,7 +92,8 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
   signal.addEventListener("abort", abort);
   try {
     const first = await beginJob(0);
-    const { copied, leftOut } = await chooseDatabases(first);
+    const { watch, beforeFullCheck } = await watchSource(first, resumed !== undefined);
+    const { copied, leftOut, unchecked } = await chooseDatabases(first);
     await patience.insist(() => room.begin(resumed !== undefined));
     let isIncomplete = resumed?.isIncomplete ?? false;
     const outcomes: DatabaseOutcome[] = [];
@@ -92,7 +103,7 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
       if (database === 0) for (const line of leftOut) output.line(line);
       if (resumed?.database === database) output.line(`resuming from ${journal.path}`);
       const from = findStart(resumed, database, isIncomplete);
-      if (!options.isDryRun) outcomes.push(await copyKeys(job, { from, totalKeys, close }, deps));
+      if (!options.isDryRun) outcomes.push(await copyKeys(job, { from, totalKeys, close, beforeFullCheck }, deps));
       isIncomplete ||= outcomes.some(({ hasAllKeys }) => !hasAllKeys);
       // Close this database's connections now, because either server may limit connections.
       const done = new OperatingError("Stopped", "the database is copied");
@@ -108,6 +119,13 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
       functions: checkNone(options.skipsFunctions ? [] : await importFunctions(first, output)),
       evictions: await patience.insist(() => checkEvictions(room, outcomes)),
       databases: checkThat(leftOut.length === 0 || addresses.source.database !== undefined),
+      survey:
+        unchecked.length === 0 || addresses.source.database !== undefined
+          ? PASSED
+          : notMade(describeUnchecked("source", unchecked)),
+      writers: await patience.insist(() =>
+        watch.conclude({ isWhole: leftOut.length + unchecked.length === 0, remedies: REMEDIES }),
+      ),
     };
     const isComplete = report(verdict, output);
     for (const line of leftOut) output.line(line);
@@ -123,6 +141,21 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
   }
 }
 
+/** Starts watching the source for writes. A resumed import continues the watch of its first run. */
+async function watchSource(job: Job, isResumed: boolean) {
+  const { source, plan, journal, patience } = job;
+  const watch = new SourceWatch(source, plan.source);
+  const begin = () => patience.insist(() => watch.begin());
+  if (isResumed) watch.first = journal.sourceCounters;
+  else await begin();
+  journal.sourceCounters = watch.first;
+  if (!isSameServer(job, plan)) return { watch };
+  // Between two databases of one server, the counters include the import's own writes.
+  // So the watch starts again after the copy, and the comparison of every key covers the time before that.
+  await patience.insist(() => watch.beginCounting());
+  return { watch, beforeFullCheck: begin };
+}
+
 /** Prints the source, the target and the plan. Returns the source's key count. */
 async function introduceEnds({ source, target, plan, options }: Job, output: Printer): Promise<number> {
   const count = await introduce(source, plan.source, output);
@@ -134,7 +167,7 @@ async function introduceEnds({ source, target, plan, options }: Job, output: Pri
 
 async function chooseDatabases({ source, target, plan, patience }: Job): Promise<Databases> {
   const { database } = source.address;
-  const counts = await patience.insist(() => findDatabases(source, plan.source));
+  const { counts, unchecked } = await patience.insist(() => surveyDatabases(source, plan.source));
   const others = [...counts].filter(([number]) => number !== (database ?? 0));
   const isForAll = database === undefined && target.address.database === undefined;
   const copied = [0];
@@ -144,11 +177,11 @@ async function chooseDatabases({ source, target, plan, patience }: Job): Promise
     else names.push(`${number}${count > 0 ? ` (${formatKeys(count)})` : ""}`);
   }
   const namespaces = plan.source.product === "Kvrocks" ? await describeNamespaces(source) : [];
-  if (names.length === 0) return { copied, leftOut: namespaces };
+  if (names.length === 0) return { copied, unchecked, leftOut: namespaces };
   const why = isForAll ? ", which the target does not have" : "";
   const remedy = "end the source's URL with /N to copy database N, or with /0 if only that one is wanted";
   const line = `not copied: the source's database ${names.join(", ")}${why}`;
-  return { copied, leftOut: [database === undefined ? `${line}; ${remedy}` : line, ...namespaces] };
+  return { copied, unchecked, leftOut: [database === undefined ? `${line}; ${remedy}` : line, ...namespaces] };
 }
 
 async function describeNamespaces(source: Server): Promise<readonly string[]> {
@@ -165,7 +198,7 @@ async function importFunctions(job: Job, output: Printer): Promise<readonly stri
 
 function copyKeys(
   { source, target, plan, options, journal, patience }: Job,
-  run: { readonly from: Position; readonly totalKeys: number; readonly close: (reason: unknown) => void },
+  run: Pick<DatabaseImport, "from" | "totalKeys" | "close" | "beforeFullCheck">,
   deps: ImportDeps,
 ): Promise<DatabaseOutcome> {
   const onLoss = noteLossesIn(journal, run.from.database);

@@ -1,5 +1,5 @@
 /**
- * Lists and copies the keys of one database of an RDB file, so that the file can be imported like a server.
+ * Lists, copies and compares the keys of one database of an RDB file, so that the file can be imported like a server.
  * The file offset after the last listed key serves as the scan cursor.
  *
  * If the target is a table, a small value's raw bytes are sent with RESTORE, because a table validates them.
@@ -7,7 +7,7 @@
  * such as listpacks, and its versions read some of them differently.
  */
 
-import { present } from "../../node/base/assert.ts";
+import { assert, present } from "../../node/base/assert.ts";
 import { crc64 } from "../../node/base/bytes/crc64.ts";
 import { RDB_FOOTER_BYTES } from "../../node/base/bytes/rdb-payload.ts";
 import { type Clock, nextTurn } from "../../node/base/clock.ts";
@@ -19,7 +19,7 @@ import { sharedChannel } from "../../operator/redis/writer/channel.ts";
 import { withoutExpired } from "../../operator/redis/writer/field-expiries.ts";
 import { type CopyOutcome, type KeyTask, KeyWriter } from "../../operator/redis/writer/key-writer.ts";
 import type { PieceWriter } from "../../operator/redis/writer/piece-writer.ts";
-import { buildStream } from "../../operator/redis/writer/stream-builder.ts";
+import { buildStream, type SourceStream } from "../../operator/redis/writer/stream-builder.ts";
 import {
   type Elements,
   type Expiry,
@@ -28,6 +28,8 @@ import {
   type ValueType,
 } from "../../operator/redis/writer/values.ts";
 import { isWorkKey } from "../../operator/redis/writer/work-keys.ts";
+import { EXPIRY_LAG_MS, type KeyVerdict, toVerdict } from "../compare/key-comparer.ts";
+import { StoredComparer } from "../compare/stored-comparison.ts";
 import { ByteBudget } from "../import/byte-budget.ts";
 import { WHOLE_BYTES } from "../import/dump-copier.ts";
 import type { KeyPage, ScanPosition } from "../import/key-pages.ts";
@@ -76,6 +78,7 @@ export class FileKeys {
   readonly #source: FileDatabase;
   readonly #deps: FileKeysDeps;
   readonly #writer: KeyWriter;
+  readonly #comparer: StoredComparer;
   readonly #budget = new ByteBudget(BUDGET_BYTES);
   readonly #cursor: FileCursor;
   /** The file records of the keys that the last `read` returned. A lookup needs the same Buffer object, not just equal bytes. */
@@ -88,6 +91,7 @@ export class FileKeys {
       this.sentBytes += sizeBytes;
     };
     this.#writer = new KeyWriter(sharedChannel(deps.target), deps.plan, { clock: deps.clock, onSent });
+    this.#comparer = new StoredComparer({ server: deps.target, facts: deps.plan.target }, EXPIRY_LAG_MS);
     this.#cursor = new FileCursor(source.file, 0);
   }
 
@@ -122,9 +126,9 @@ export class FileKeys {
   }
 
   async #copyRecord(task: KeyTask): Promise<CopyOutcome> {
-    const record = present(this.#records.get(task.key), "a record for each key of the page");
+    const record = this.#recordOf(task.key);
     const { layout, expiresAtMs, refusal, sizeBytes } = record;
-    if (expiresAtMs !== undefined && expiresAtMs <= this.#deps.clock.wallMs()) return "gone";
+    if (this.#hasExpired(record)) return "gone";
     if (refusal !== undefined || layout.kind === "foreign") throw new OperatingError("Refused", refusal ?? "");
     if (record.lostPart !== undefined) this.#deps.onLoss(task.key, record.lostPart);
     const expiry = expiresAtMs === undefined ? undefined : { wallMs: expiresAtMs };
@@ -134,11 +138,38 @@ export class FileKeys {
       );
       if (outcome !== undefined) return outcome;
     }
+    return await this.#decode(record, layout.type, () =>
+      this.#copyDecoded(task, record, { type: layout.type, expiry }),
+    );
+  }
+
+  /** Compares a key of the file with the target's. `key` must be one of the Buffer objects that the last `read` returned. */
+  async compare(key: Buffer): Promise<KeyVerdict> {
+    const record = this.#recordOf(key);
+    const { layout, expiresAtMs, refusal } = record;
+    if (refusal !== undefined || layout.kind === "foreign")
+      return this.#hasExpired(record) ? { kind: "absent" } : { kind: "unreadable", text: refusal ?? "" };
+    const readPieces = () => this.#readPieces(record);
+    const stored = { key, type: layout.type, expiresAtMs, readPieces, readStream: () => this.#readStream(record) };
+    const verdict = await this.#decode(record, layout.type, () => this.#comparer.compare(stored)).catch(toVerdict);
+    return this.#hasExpired(record) ? { kind: "absent" } : verdict;
+  }
+
+  #recordOf(key: Buffer): KeyRecord {
+    return present(this.#records.get(key), "a record for each key of the page");
+  }
+
+  #hasExpired({ expiresAtMs }: KeyRecord): boolean {
+    return expiresAtMs !== undefined && expiresAtMs <= this.#deps.clock.wallMs();
+  }
+
+  /** Runs `work`, which decodes the record's value, within the memory budget. Rejects with `Refused` if the value is damaged. */
+  async #decode<Result>(record: KeyRecord, type: ValueType, work: () => Promise<Result>): Promise<Result> {
+    const { sizeBytes } = record;
     // Estimate the memory for decoding. Most values are decoded in pieces, which need at most DECODED_BYTES.
     // A JSON document is decoded whole, so that cap does not apply. KeyDB's expiries are all held at once.
-    const valueBytes = layout.type === "document" ? 2 * sizeBytes : Math.min(DECODED_GROWTH * sizeBytes, DECODED_BYTES);
+    const valueBytes = type === "document" ? 2 * sizeBytes : Math.min(DECODED_GROWTH * sizeBytes, DECODED_BYTES);
     const decodedBytes = valueBytes + 2 * record.expiryBytes;
-    const work = () => this.#copyDecoded(task, record, { type: layout.type, expiry });
     try {
       return await this.#budget.within(Math.min(decodedBytes, BUDGET_BYTES), work);
     } catch (error) {
@@ -227,14 +258,14 @@ export class FileKeys {
   }
 
   async #fill(writer: PieceWriter, record: KeyRecord): Promise<void> {
-    const { file } = this.#source;
-    const { key, layout, valueStart, end } = record;
-    if (layout.kind !== "stream") {
-      for (const elements of this.#readPieces(record)) await writer.addElements(elements);
-      return;
-    }
-    const stream = readFileStream(new FileCursor(file, valueStart, end - valueStart), layout.version);
-    await buildStream(writer, stream, (part) => this.#deps.onLoss(key, part));
+    if (record.layout.kind === "stream")
+      await buildStream(writer, this.#readStream(record), (part) => this.#deps.onLoss(record.key, part));
+    else for (const elements of this.#readPieces(record)) await writer.addElements(elements);
+  }
+
+  #readStream({ layout, valueStart, end }: KeyRecord): SourceStream {
+    assert(layout.kind === "stream", "the record is a stream");
+    return readFileStream(new FileCursor(this.#source.file, valueStart, end - valueStart), layout.version);
   }
 }
 

@@ -11,12 +11,13 @@ import { type Address, readAddress } from "../../operator/redis/address.ts";
 import { labelWithLogin } from "../../operator/redis/login-label.ts";
 import { type ImportDeps, Patience } from "../../operator/redis/patience.ts";
 import { Server } from "../../operator/redis/server.ts";
-import { findDatabases, identify, type ServerFacts } from "../../operator/redis/survey.ts";
+import { identify, type ServerFacts, surveyDatabases } from "../../operator/redis/survey.ts";
 import { formatKeys, formatNumber, Progress, quote } from "../../operator/redis/writer/progress.ts";
 import { readLibraries } from "../import/functions.ts";
-import { hasDatabase, inDatabase, introduce } from "../import/import-steps.ts";
+import { describeUnchecked, hasDatabase, inDatabase, introduce } from "../import/import-steps.ts";
 import { START_OF_PASS } from "../import/journal.ts";
 import { KeyPages, type ScanPosition } from "../import/key-pages.ts";
+import { SourceWatch } from "../import/source-watch.ts";
 import { type ExportOutcome, KeyExporter } from "./key-exporter.ts";
 import { NameSet } from "./name-set.ts";
 import { OPCODE } from "./opcodes.ts";
@@ -28,6 +29,8 @@ const NAMED_PROBLEMS = 100;
 const NEWER_FORMAT =
   "the file has hashes with field expiries, so it needs Redis 7.4 or later; load it into Valkey with pika import";
 const NEEDS_JSON = "the file has JSON documents, so a server without the JSON module refuses all of it";
+const SNAPSHOT_REMEDY = "for a consistent file, stop the writers, or export a table that was restored from a backup";
+const REMEDIES = { written: SNAPSHOT_REMEDY, unknown: SNAPSHOT_REMEDY };
 const KEY_FAILURES = ["Refused", "Changed", "TooLarge"];
 
 /**
@@ -83,6 +86,8 @@ class Export {
     const { output, signal } = this.#deps;
     const first = this.#connect(0);
     const facts = await identify(first);
+    const watch = new SourceWatch(first, facts);
+    await this.#patience.insist(() => watch.begin());
     const named = this.#address.database;
     const others = named === undefined ? await this.#chooseOtherDatabases(first, facts) : [];
     const old = statSync(this.file.path, { throwIfNoEntry: false });
@@ -96,6 +101,10 @@ class Export {
       await this.#writeDatabase(source, facts, database);
       source.close(new OperatingError("Stopped", "the database is written"));
     }
+    const scope = { isWhole: named === undefined, remedies: REMEDIES };
+    const { result, reasons } = await this.#patience.insist(() => watch.conclude(scope));
+    for (const reason of reasons)
+      this.#noteProblem(`${result === "failed" ? "not written" : "not checked"}: ${reason}`);
     const { written, gone, failed } = this.#counts;
     if (old?.size && written === 0 && failed > 0) {
       for (const problem of this.#problems) output.line(problem);
@@ -129,7 +138,9 @@ class Export {
   /** Returns the databases other than 0 that have keys and that the user may select, in ascending order. */
   async #chooseOtherDatabases(source: Server, facts: ServerFacts): Promise<number[]> {
     const chosen: number[] = [];
-    for (const [database, keyCount] of await this.#patience.insist(() => findDatabases(source, facts))) {
+    const { counts, unchecked } = await this.#patience.insist(() => surveyDatabases(source, facts));
+    if (unchecked.length > 0) this.#noteProblem(`not checked: ${describeUnchecked("source", unchecked)}`);
+    for (const [database, keyCount] of counts) {
       if (database === 0) continue;
       if (await this.#patience.insist(() => hasDatabase(source, facts, database))) chosen.push(database);
       else {

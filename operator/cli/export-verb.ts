@@ -34,7 +34,7 @@ interface ExportFlags extends EndFlags {
 }
 
 const MORE_HELP = `
-Keys are read one after another, so under writes the file is not a snapshot of one moment.
+Keys are read one after another, so under writes the file is not a snapshot of one moment, and the exit code is 3.
 Exit codes: 0 everything was written, 3 the file was written with the problems that the output names, 1 the export failed.`;
 
 export function addExport(program: Command, deps: ExportVerbDeps, table?: TableEnd): void {

@@ -115,7 +115,7 @@ A table is named as the user: redis://orders@host:9221, or redis://orders:any@ho
 
 const MORE_HELP = `
 To end an import with --follow, stop the writes to the source and run: import finish [--state-file <file>]
-Exit codes: 0 everything was copied, 3 the data that the output names was not copied, 1 the import failed.
+Exit codes: 0 everything was copied, 3 the output names what was not copied or not checked, 1 the import failed.
 After Ctrl-C or a failure, run the same command again to resume.`;
 
 function parseKeyRate(text: string): number {

@@ -8,12 +8,22 @@ import { isIP } from "node:net";
 import { createSecureContext } from "node:tls";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
 import { PasswordFile } from "./password-file.ts";
+import type { Reply } from "./reply-parser.ts";
 
 export type Side = "source" | "target";
 
 export interface HostAndPort {
   readonly host: string;
   readonly port: number;
+}
+
+/** Sees the commands of every `Server` with this address, and can hold them back. */
+export interface CommandObserver {
+  /** Commands wait for this promise before they are admitted. It never rejects. */
+  readonly gate: Promise<unknown>;
+  noteAdmitted(commands: readonly (readonly unknown[])[]): void;
+  /** Follows each call of `noteAdmitted`. `replies` lacks the replies that did not arrive. */
+  noteEnded(commands: readonly (readonly unknown[])[], replies: readonly (Reply | undefined)[]): void;
 }
 
 export interface Address extends HostAndPort {
@@ -43,6 +53,7 @@ export interface Address extends HostAndPort {
   readonly isPinned?: boolean;
   /** Maps a node's announced address to the address to connect to. Set if announced addresses are unreachable from this machine. */
   readonly route?: (node: HostAndPort) => HostAndPort;
+  readonly observer?: CommandObserver | undefined;
 }
 
 /** The settings of the source or the target, as given on the command line and in the environment. */

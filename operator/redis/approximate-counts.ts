@@ -103,7 +103,8 @@ export async function awaitExactCounts(
 }
 
 /**
- * Finds the databases that have a live key, by SCAN. If the user may not select or scan a database, its count decides.
+ * Finds the databases that have a live key, by SCAN. If the user may not select or scan a database, it is `found` if its count
+ * is above 0, and otherwise `unchecked`.
  * @param askIn returns the function that sends commands to one database. The databases are scanned one after another.
  * @param isIgnored selects keys that do not count.
  */
@@ -111,7 +112,7 @@ export async function scanForDatabases(
   { databases }: TableCounts,
   askIn: (database: number) => Promise<Ask>,
   isIgnored: (database: number, key: Buffer) => boolean = () => false,
-): Promise<number[]> {
+): Promise<{ readonly found: number[]; readonly unchecked: number[] }> {
   const hasKey = async (database: number): Promise<boolean> => {
     const ask = await askIn(database);
     let cursor = "0";
@@ -123,8 +124,11 @@ export async function scanForDatabases(
     return false;
   };
   const found: number[] = [];
+  const unchecked: number[] = [];
   for (let database = 0; database < DATABASE_COUNT; database++) {
-    if ((await unlessRefused(hasKey(database))) ?? databases.has(database)) found.push(database);
+    const isFound = await unlessRefused(hasKey(database));
+    if (isFound ?? databases.has(database)) found.push(database);
+    else if (isFound === undefined) unchecked.push(database);
   }
-  return found;
+  return { found, unchecked };
 }

@@ -92,6 +92,9 @@ export class Server {
     let isAsked = false;
     for (let hop = 0; ; hop++) {
       let reply: Reply | undefined;
+      const { observer } = this.address;
+      if (observer !== undefined) await observer.gate;
+      observer?.noteAdmitted([command]);
       try {
         const { connection, ready } = this.#link(node);
         await ready;
@@ -100,6 +103,8 @@ export class Server {
       } catch (error) {
         this.leave(node);
         throw error;
+      } finally {
+        observer?.noteEnded([command], [reply]);
       }
       if (reply === undefined) throw tooLarge(command);
       if (!(reply instanceof ErrorReply)) return reply;
@@ -177,6 +182,9 @@ export class Server {
   async #callGroup({ node, indexes }: Group, { commands, maxBytesOf, results }: Pipeline): Promise<void> {
     const sent = indexes.map((index) => commands[index] as Command);
     let replies: readonly (Reply | undefined)[] = [];
+    const { observer } = this.address;
+    if (observer !== undefined) await observer.gate;
+    observer?.noteAdmitted(sent);
     try {
       const { connection, ready } = this.#link(node);
       await ready;
@@ -185,6 +193,8 @@ export class Server {
     } catch (error) {
       this.leave(node);
       for (const index of indexes.slice(replies.length)) results[index] = toResult(error);
+    } finally {
+      observer?.noteEnded(sent, replies);
     }
     const redirected: Promise<void>[] = [];
     const repeat = async (index: number) => {

@@ -1,13 +1,14 @@
 /** Queries a server for its product and version, the nodes and databases that hold its keys, and its key counts. */
 
-import { OperatingError } from "../../node/base/errors.ts";
+import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { refuseOldCluster } from "../../node/meta/old-cluster.ts";
 import { splitPassword } from "../../node/meta/tables/combined-password.ts";
+import { DATABASE_COUNT } from "../../node/meta/tables/databases.ts";
 import { parseAnnounced } from "./address.ts";
 import { type Ask, isApproximate, readTableCounts, scanForDatabases, type TableCounts } from "./approximate-counts.ts";
 import { countKvrocksDatabases } from "./kvrocks.ts";
 import { type ClusterNode, interrupted } from "./link.ts";
-import { itemsOf, Server, unlessRefused } from "./server.ts";
+import { errorReplyOf, itemsOf, Server, unlessRefused } from "./server.ts";
 import { ASK_RANGES, parseRanges, type TableRanges } from "./table-ranges.ts";
 
 /** `Pika` is OpenAtomFoundation/pika, and `Pika cluster` this project. */
@@ -34,10 +35,21 @@ export interface Master {
   readonly identity: string;
 }
 
+export interface DatabaseSurvey {
+  /** The key count of each database that has keys, by its number. A count of 0 means that the count is unknown. */
+  readonly counts: ReadonlyMap<number, number>;
+  /** If set, the list of databases is right, but their counts may be too high. */
+  readonly isInexact: boolean;
+  /** The databases that may have keys too. The user may not select them, and no count shows that they are empty. */
+  readonly unchecked: readonly number[];
+}
+
 const INFO_BYTES = 4 * 1024 * 1024;
 const RANGES_BYTES = 16 * 1024 * 1024;
 const SCAN_BYTES = 128 * 1024 * 1024;
-const MAX_PIKA_DATABASES = 64;
+const MAX_PROBED_DATABASES = 64;
+/** Matches the errors for a command that an ACL, or the `userblacklist` of the original Pika, denies. */
+const DENIAL = /NOPERM|NOAUTH|permission/i;
 /**
  * The INFO fields that may hold the version, in order of preference. `redis_version` is last, because other products use it for
  * the Redis version that they imitate. Older Kvrocks releases use `version`.
@@ -191,11 +203,16 @@ export function hasStaleCounts({ product }: ServerFacts): boolean {
   return product === "Pika" || product === "Kvrocks";
 }
 
-/** Sums DBSIZE over all masters. For an approximate table, the result may be too high. */
-export async function countKeys(server: Server, facts: ServerFacts): Promise<number> {
+/** Sums DBSIZE over all masters. For an approximate table, the result may be too high. Undefined if DBSIZE is refused. */
+export async function readKeyCount(server: Server, facts: ServerFacts): Promise<number | undefined> {
   const masters = await findMasters(server, facts);
   const counts = await Promise.all(masters.map(({ node }) => unlessRefused(server.callAt(node, ["DBSIZE"]))));
-  return counts.reduce<number>((sum, count) => sum + Number(count ?? 0), 0);
+  return counts.includes(undefined) ? undefined : counts.reduce<number>((sum, count) => sum + Number(count), 0);
+}
+
+/** Like `readKeyCount`, but returns 0 for an unknown count. So the result never proves that the server is empty. */
+export async function countKeys(server: Server, facts: ServerFacts): Promise<number> {
+  return (await readKeyCount(server, facts)) ?? 0;
 }
 
 /** Reads the counts of a table with `keyCount: Approximate`. Returns undefined for any other server. */
@@ -203,26 +220,20 @@ export async function readApproximateCounts(server: Server, { info }: ServerFact
   return isApproximate(info) ? await readTableCounts((command) => server.call(command, INFO_BYTES)) : undefined;
 }
 
-/** Returns a map from the number of each non-empty database to its key count. A count of 0 means that the count is unknown. */
-export async function findDatabases(server: Server, facts: ServerFacts): Promise<ReadonlyMap<number, number>> {
-  return (await surveyDatabases(server, facts)).counts;
-}
-
-/** Like `findDatabases`. If `isInexact` is set, the list of databases is right, but their counts may be too high. */
-export async function surveyDatabases(
-  server: Server,
-  facts: ServerFacts,
-): Promise<{ readonly counts: ReadonlyMap<number, number>; readonly isInexact: boolean }> {
+/** Finds the databases that have keys. It may send SELECT, so nothing else may use `server` until it returns. */
+export async function surveyDatabases(server: Server, facts: ServerFacts): Promise<DatabaseSurvey> {
   const table = await readApproximateCounts(server, facts);
-  if (table === undefined) return { counts: await countDatabases(server, facts), isInexact: false };
+  if (table === undefined) return await countDatabases(server, facts);
   const scan = (own: Server) =>
     scanForDatabases(table, async (database): Promise<Ask> => {
       await own.call(["SELECT", database]);
       return (command) => own.call(command, SCAN_BYTES);
     });
-  const numbers = table.isExact ? [...table.databases.keys()] : await withOwnConnection(server, scan);
-  const counts = new Map(numbers.map((database) => [database, table.databases.get(database)?.all ?? 0]));
-  return { counts, isInexact: !table.isExact };
+  const { found, unchecked } = table.isExact
+    ? { found: [...table.databases.keys()], unchecked: [] }
+    : await withOwnConnection(server, scan);
+  const counts = new Map(found.map((database) => [database, table.databases.get(database)?.all ?? 0]));
+  return { counts, isInexact: !table.isExact, unchecked };
 }
 
 /** Runs `work`, which may send SELECT, on a temporary connection. */
@@ -232,18 +243,23 @@ function withOwnConnection<Result>(server: Server, work: (own: Server) => Promis
   return work(own).finally(() => own.close(interrupted("it is not needed")));
 }
 
-async function countDatabases(server: Server, facts: ServerFacts): Promise<ReadonlyMap<number, number>> {
-  if (facts.product === "Pika") return await probeDatabases(server, MAX_PIKA_DATABASES);
+async function countDatabases(server: Server, facts: ServerFacts): Promise<DatabaseSurvey> {
+  if (facts.product === "Pika") return await probeDatabases(server, MAX_PROBED_DATABASES);
   if (facts.product === "Kvrocks") return await probeDatabases(server, await countKvrocksDatabases(server));
   const counts = new Map<number, number>();
+  let isShown = true;
   for (const { node } of await findMasters(server, facts)) {
-    for (const [name, value] of await readInfo(server, node, "keyspace")) {
+    const text = String(await unlessRefused(server.callAt(node, ["INFO", "keyspace"], INFO_BYTES)));
+    isShown &&= /^# Keyspace/im.test(text);
+    for (const [name, value] of parseInfoFields(text)) {
       const database = Number(/^db(\d+)$/.exec(name)?.[1]);
       const count = Number(/^keys=(\d+)/.exec(value)?.[1]);
       if (database >= 0 && count > 0) counts.set(database, (counts.get(database) ?? 0) + count);
     }
   }
-  return counts.size === 0 && facts.product === "Pika cluster" ? await countTableDatabases(server) : counts;
+  if (counts.size === 0 && facts.product === "Pika cluster") return await countTableDatabases(server);
+  if (counts.size > 0 || isShown) return { counts, isInexact: false, unchecked: [] };
+  return await withOwnConnection(server, (own) => probeDatabases(own, MAX_PROBED_DATABASES));
 }
 
 /**
@@ -253,11 +269,12 @@ async function countDatabases(server: Server, facts: ServerFacts): Promise<Reado
  * Its reply has two counts per database: all keys, and expiring keys.
  * If the ACL denies that command, each database is probed with SCAN, which is equally reliable.
  */
-async function countTableDatabases(server: Server): Promise<ReadonlyMap<number, number>> {
+async function countTableDatabases(server: Server): Promise<DatabaseSurvey> {
   const reply = await unlessRefused(server.call(["PIKA", "KEYSPACE"]));
-  if (reply === undefined) return await withOwnConnection(server, (own) => probeDatabases(own, MAX_PIKA_DATABASES));
+  if (reply === undefined) return await withOwnConnection(server, (own) => probeDatabases(own, DATABASE_COUNT));
   const numbers = itemsOf(reply).map(Number);
-  return new Map(numbers.flatMap((count, at) => (at % 2 === 0 && count > 0 ? [[at / 2, count] as const] : [])));
+  const counts = new Map(numbers.flatMap((count, at) => (at % 2 === 0 && count > 0 ? [[at / 2, count] as const] : [])));
+  return { counts, isInexact: false, unchecked: [] };
 }
 
 /**
@@ -290,17 +307,26 @@ export async function countLastingKeys(server: Server, facts: ServerFacts): Prom
 
 /**
  * Finds the non-empty databases by running SCAN in each. This is for servers whose INFO keyspace is unreliable.
- * Returns a map with an entry for each such database. The value is always 0, which stands for an unknown key count.
  * It sends SELECT, so nothing else may use `server` until it returns.
  */
-async function probeDatabases(server: Server, maxCount: number): Promise<ReadonlyMap<number, number>> {
+async function probeDatabases(server: Server, maxCount: number): Promise<DatabaseSurvey> {
   const counts = new Map<number, number>();
-  let database = 0;
-  for (; database < maxCount; database++) {
-    if ((await unlessRefused(server.call(["SELECT", database]))) === undefined) break;
-    const [cursor, keys] = itemsOf(await server.call(["SCAN", 0, "COUNT", 1], INFO_BYTES));
-    if (String(cursor) !== "0" || itemsOf(keys).length > 0) counts.set(database, 0);
+  const unchecked: number[] = [];
+  const own = server.address.database ?? 0;
+  let selected = own;
+  for (let database = 0; database < maxCount; database++) {
+    try {
+      if (database !== selected) await server.call(["SELECT", database]);
+      selected = database;
+      const [cursor, keys] = itemsOf(await server.call(["SCAN", 0, "COUNT", 1], INFO_BYTES));
+      if (String(cursor) !== "0" || itemsOf(keys).length > 0) counts.set(database, 0);
+    } catch (error) {
+      if (codeOf(error) !== "Refused") throw error;
+      // Any other refusal means that the server has no further database.
+      if (selected !== database && !DENIAL.test(errorReplyOf(error))) break;
+      unchecked.push(database);
+    }
   }
-  if (database > 0) await server.call(["SELECT", server.address.database ?? 0]);
-  return counts;
+  if (selected !== own) await server.call(["SELECT", own]);
+  return { counts, isInexact: false, unchecked };
 }

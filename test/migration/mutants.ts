@@ -20,10 +20,13 @@ const WITHOUT_LAST_COMPARISON: Patch = {
   edits: [["unequal = found.differing;", ""]],
 };
 
-/** Disables the comparison of key counts, by which `pika import finish` would also notice missing or extra keys. */
+/** Disables the comparisons of key counts and of all values, by which `pika import finish` would also notice missing or extra keys. */
 const WITHOUT_COUNTS: Patch = {
   file: "migrate/import/follow/cutover.ts",
-  edits: [["await compareCounts(deps)", "undefined"]],
+  edits: [
+    ["await compareCounts(deps)", "undefined"],
+    ["await patience.insist(() => keyspaces.findOtherWriters())", "undefined"],
+  ],
 };
 
 const RELEASE = "release(name: KeyName): void {";

@@ -9,8 +9,16 @@
  */
 
 import { delay } from "../../../node/base/clock.ts";
-import { type Check, type CopyVerdict, checkNone, isComplete, PASSED } from "../../../node/meta/safety/verdict.ts";
+import {
+  type Check,
+  type CopyVerdict,
+  checkNone,
+  isComplete,
+  notMade,
+  PASSED,
+} from "../../../node/meta/safety/verdict.ts";
 import { formatKeys } from "../../../operator/redis/writer/progress.ts";
+import { describeUnchecked } from "../import-steps.ts";
 import { describeName, type KeyName, toName } from "./core/key-name.ts";
 import type { Follower, FollowerDeps } from "./follower.ts";
 import { awaitCounts, compareCounts, compareNames, HIDDEN_EVICTIONS } from "./key-census.ts";
@@ -24,7 +32,7 @@ export type CutoverResult =
    */
   | {
       readonly kind: "finished";
-      readonly verdict: CopyVerdict<"keys" | "scans" | "databases" | "finalSteps" | "census" | "writers">;
+      readonly verdict: CopyVerdict<"keys" | "scans" | "databases" | "survey" | "finalSteps" | "census" | "writers">;
     }
   /** The import cannot finish now, and keeps copying changes. */
   | { readonly kind: "refused"; readonly reason: string };
@@ -160,6 +168,7 @@ export class Cutover {
       keys: checkNone(this.#listFailedKeys(outcome)),
       scans: checkNone(follower.gaps),
       databases: checkNone([...keyspaces.losses, ...foreign.map(describeForeign)]),
+      survey: keyspaces.unchecked.length === 0 ? PASSED : notMade(describeUnchecked("source", keyspaces.unchecked)),
       finalSteps: checkNone(outcome.losses.concat(follower.eviction ?? [])),
       census,
       writers: this.#writes.conclude(),
@@ -185,9 +194,10 @@ export class Cutover {
    * Checks that source and target have the same keys, first by comparing their key counts.
    * If the counts differ, it returns a `mismatch`, and the caller copies all keys once more (the final pass).
    * If they still differ after that pass, it looks up every key by name, because counts can mislead.
+   * Unless other writers of the target are ruled out, it also compares every value.
    */
   async #takeCensus(): Promise<{ readonly census: Check; readonly mismatch?: string | undefined }> {
-    const { follower, feed, steps, report } = this.#deps;
+    const { follower, feed, keyspaces, steps, patience, report } = this.#deps;
     // Skip the check if the target has evicted keys, or if SCAN had to skip damaged data.
     // In both cases, the import already reports that an unknown number of keys is missing.
     if (follower.eviction !== undefined || follower.gaps.length > 0) return { census: PASSED };
@@ -197,13 +207,17 @@ export class Cutover {
     const counts = await compareCounts(deps);
     const mismatch = counts?.mismatch;
     const isPassDue = isPassCertain || (!this.#hasFinalPass && mismatch !== undefined);
+    if (isPassDue) return { census: PASSED, mismatch };
+    const otherWriters = await patience.insist(() => keyspaces.findOtherWriters());
     const reason = mismatch ?? counts?.missingCount ?? (steps.mayMissEvictions ? HIDDEN_EVICTIONS : undefined);
-    if (isPassDue || reason === undefined) return { census: PASSED, mismatch };
-    report(`${reason}, so each key is looked up`);
-    const census = await compareNames(deps);
-    // If a missing key count forced the comparison by name, treat a difference like unequal counts: copy all keys once more.
-    const needsPass = counts !== undefined && !this.#hasFinalPass && census !== PASSED;
-    return { census, mismatch: needsPass ? "the ends may have different keys" : undefined };
+    if (reason === undefined && otherWriters === undefined) return { census: PASSED };
+    if (reason !== undefined) report(`${reason}, so each key is looked up`);
+    if (otherWriters !== undefined) report(`${otherWriters}, so each value is compared`);
+    const census = await compareNames({ ...deps, comparesValues: otherWriters !== undefined });
+    // Treat a difference like unequal counts, and copy all keys once more. That is futile if only evictions can explain it.
+    const isRepairable = counts !== undefined || otherWriters !== undefined;
+    const needsPass = isRepairable && !this.#hasFinalPass && census !== PASSED;
+    return { census, mismatch: needsPass ? "the ends may have different keys or values" : undefined };
   }
 
   /**

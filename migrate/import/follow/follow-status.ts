@@ -90,7 +90,7 @@ export class FollowStatus {
       this.#hasWarnedOfPass = true;
       output.line(`finish will need a full pass: ${finalPassReason}`);
     }
-    const lookupReason = this.#deps.missingCount ?? (steps.mayMissEvictions ? HIDDEN_EVICTIONS : undefined);
+    const lookupReason = this.#deps.missingCount ?? (steps.mayMissEvictions ? HIDDEN_EVICTIONS : follower.otherWriters);
     if (lookupReason !== undefined && !this.#hasWarnedOfLookup) {
       this.#hasWarnedOfLookup = true;
       output.line(`finish will look up every key: ${lookupReason}`);

@@ -47,6 +47,8 @@ const MAX_CHANGES_IN_FLIGHT = 1000;
 const GATHER_MS = 20;
 const SHORT_GATHER_MS = 2;
 const MAINTAIN_MS = 1000;
+/** The target is checked for other writers at every so many maintenances, because the check briefly holds back the copies. */
+const MAINTENANCES_PER_TALLY = 10;
 /** The approximate factor by which a full pass takes longer if it also scans the target. */
 const WITH_TARGET_SCAN = 1.5;
 
@@ -68,6 +70,8 @@ export class Follower implements FeedListener {
   losses: readonly string[] = [];
   /** A message for the user, set once the target has evicted keys. */
   eviction: string | undefined;
+  /** Why other clients may have written to the target since the last full pass began. It serves only the status. */
+  otherWriters: string | undefined;
   /**
    * A message, set if `pika import finish` has found a difference that no reported change explains.
    * All keys must then be copied again.
@@ -199,7 +203,7 @@ export class Follower implements FeedListener {
   }
 
   async #runPasses(): Promise<void> {
-    const { clock, output, signal } = this.#deps;
+    const { clock, output, keyspaces, patience, signal } = this.#deps;
     while (!this.#isStopped) {
       const request = this.#nextPass;
       if (request === undefined) {
@@ -213,8 +217,12 @@ export class Follower implements FeedListener {
         this.sync.failures.unnamedCount = 0;
         this.gaps = [];
         this.suspicion = undefined;
+        this.otherWriters = undefined;
       }
       output.line(`full pass ${++this.passCount}: ${request.reason}`);
+      // This pass undoes all that other clients have written to the target so far.
+      if (request.databases === undefined && !request.skipsTarget)
+        await patience.insist(() => keyspaces.watchWriters());
       const startMs = clock.monotonicMs();
       const count = await pass.run();
       signal.throwIfAborted();
@@ -264,8 +272,8 @@ export class Follower implements FeedListener {
   }
 
   async #maintain(): Promise<void> {
-    const { clock, steps, patience, signal } = this.#deps;
-    for (;;) {
+    const { clock, keyspaces, steps, patience, signal } = this.#deps;
+    for (let count = 0; ; count++) {
       await delay(clock, MAINTAIN_MS, signal);
       if (this.#isStopped) return;
       // Skip maintenance during `finish`, which runs the final steps itself.
@@ -276,6 +284,8 @@ export class Follower implements FeedListener {
         const outcome = await patience.insist(() => steps.maintain());
         this.losses = outcome.losses;
         this.apply(outcome);
+        if (count % MAINTENANCES_PER_TALLY === 0 && !this.needsPass)
+          this.otherWriters = await patience.insist(() => keyspaces.findOtherWriters());
       });
     }
   }

@@ -1,5 +1,6 @@
 /**
  * Checks during `finish` that source and target have the same keys: quickly by key counts, or exactly by key names.
+ * If other clients may have written to the target, it compares the values too.
  * It only reads.
  */
 
@@ -20,6 +21,10 @@ import type { FollowerDeps } from "./follower.ts";
 export interface CensusDeps extends Pick<FollowerDeps, "clock" | "keyspaces" | "patience" | "signal"> {
   /** The keys whose copy failed. They are reported elsewhere, so this check ignores them. */
   readonly failures: KeyFailures;
+}
+
+interface LookupDeps extends CensusDeps {
+  readonly comparesValues: boolean;
 }
 
 /**
@@ -100,22 +105,19 @@ async function compareIn(
   };
 }
 
-/** Looks up every key of each side in the other side. Stops at the first key that only one side has. */
-export async function compareNames(deps: CensusDeps): Promise<Check> {
+/** Looks up every key of each side in the other side. Stops at the first key that only one side has, or that differs. */
+export async function compareNames(deps: LookupDeps): Promise<Check> {
   for (const side of SIDES) {
     for (const database of deps.keyspaces.numbers) {
       const check = await unlessRefused(checkSide(side, database, deps));
       if (check !== PASSED)
-        return (
-          check ??
-          notMade("whether both ends have the same keys: the user may not run SCAN, EXISTS or PTTL on all of them")
-        );
+        return check ?? notMade("whether both ends have the same keys: the user may not list or read all of them");
     }
   }
   return PASSED;
 }
 
-async function checkSide(side: Side, database: number, deps: CensusDeps): Promise<Check> {
+async function checkSide(side: Side, database: number, deps: LookupDeps): Promise<Check> {
   const { keyspaces, patience, failures, signal } = deps;
   const keyspace = keyspaces.at(database);
   for (let position: ScanPosition = START_OF_PASS; ;) {
@@ -128,6 +130,12 @@ async function checkSide(side: Side, database: number, deps: CensusDeps): Promis
     const answers = await Promise.all(keys.map((key) => patience.insist(() => keyspace.isOnlyIn(side, key))));
     const lone = keys[answers.indexOf(true)];
     if (lone !== undefined) return checkNone([describeLone(side, toName(lone, database))]);
+    if (side === "target" || !deps.comparesValues) continue;
+    const verdicts = await Promise.all(keys.map((key) => patience.insist(() => keyspace.hasOtherValue(key))));
+    const changed = keys[verdicts.indexOf(true)];
+    if (changed === undefined) continue;
+    const name = describeName(toName(changed, database));
+    return checkNone([`${name}, and perhaps other keys: another client overwrites them in the target`]);
   }
 }
 

@@ -36,6 +36,8 @@ export interface Keyspace {
   isInSource(key: Buffer): Promise<boolean>;
   /** Whether only this side has the key, and the key is not about to expire there. */
   isOnlyIn(side: Side, key: Buffer): Promise<boolean>;
+  /** Whether both sides have the key, with different values or expiries. Rejects with `Refused` if it cannot be compared. */
+  hasOtherValue(key: Buffer): Promise<boolean>;
   /** Counts the keys without an expiry. Undefined if the side shows no exact count. */
   countLasting(side: Side): Promise<number | undefined>;
   readShape(side: Side, key: Buffer): Promise<KeyShape>;
@@ -64,8 +66,12 @@ export interface Keyspaces {
   readonly outsideKeyCount: number;
   /** Whether those two counts may be too high, because the source is an approximate table. */
   readonly hasInexactCounts: boolean;
-  /** Whether a source database that is not imported has one of these keys. It skips the databases that the user may not read. */
-  hasAnyOutside(keys: readonly Buffer[]): Promise<boolean>;
+  /** The source's databases that should be imported if they have keys, but that its user may not examine. */
+  readonly unchecked: readonly number[];
+  /** Starts watching the target for other clients' writes, and forgets those so far. A full pass must follow. */
+  watchWriters(): Promise<void>;
+  /** Returns why other clients may have written to the target since `watchWriters`, or undefined if none has. */
+  findOtherWriters(): Promise<string | undefined>;
   /** Returns a table's log positions. Returns undefined if the side is not a table, or does not show them to this user. */
   readLogs(side: Side): Promise<LogReading | undefined>;
   /** Returns the counts of a table with `keyCount: Approximate`, or undefined if the side is not such a table. */

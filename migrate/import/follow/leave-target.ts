@@ -30,7 +30,7 @@ export async function leaveTarget(
 ): Promise<LogReading | undefined> {
   const drained = Promise.all(writers.map((server) => server.drain(reason)));
   const { ends, plan } = keyspaces.at(0);
-  const fresh = keyspaces.targets.map(({ address }) => new Server(address, clock));
+  const fresh = keyspaces.targets.map(({ address }) => new Server({ ...address, observer: undefined }, clock));
   for (const server of fresh) server.enterAs(ends.target);
   const close = () => {
     for (const server of [...writers, ...fresh]) server.close(reason);

@@ -30,6 +30,7 @@ import { ServerKeyspaces } from "./server-keyspaces.ts";
 import { SharedPatience } from "./shared-patience.ts";
 import { checkStart, splitJob } from "./start-checks.ts";
 import { TargetClaim } from "./target-claim.ts";
+import { WriteTally } from "./write-tally.ts";
 
 export interface FollowDeps extends ImportDeps {
   /** Overrides how the import learns of changed keys. By default, it uses the source's CLIENT TRACKING or keyspace events. */
@@ -63,6 +64,7 @@ class FollowingImport {
   readonly #signal: AbortSignal;
   readonly #control: ControlSocket;
   readonly #runId = randomUUID();
+  readonly #tally = new WriteTally();
   /** Callbacks that close the connections when the import ends. They run after the target has answered the last writes. */
   readonly #closers: ((reason: unknown) => void)[] = [];
   /**
@@ -92,7 +94,7 @@ class FollowingImport {
     const { source, target } = this.#options;
     const addresses = {
       source: await labelWithLogin(readAddress("source", source), this.#deps),
-      target: await labelWithLogin(readAddress("target", target), this.#deps),
+      target: { ...(await labelWithLogin(readAddress("target", target), this.#deps)), observer: this.#tally },
     };
     await this.#control.start();
     this.#atEnd((reason) => {
@@ -144,6 +146,7 @@ class FollowingImport {
     const keyspaces: ServerKeyspaces = new ServerKeyspaces(addresses, {
       clock,
       pace: new ScanPace(this.#options.maxKeysPerSecond, { clock, signal, isLifted: () => this.#finish !== undefined }),
+      tally: this.#tally,
       onStream: (key, database) => steps.noteStream(key, database),
     });
     this.#closeAtEnd((reason) => keyspaces.close(reason));
@@ -179,6 +182,8 @@ class FollowingImport {
     // Start the change feed before `checkStart`.
     // Otherwise the source could lose its data between the two, and neither would notice.
     await patience.insist(() => feed.start(follower));
+    // Watch from before `checkStart`, because the first pass does not scan a target that it has found empty.
+    await patience.insist(() => keyspaces.watchWriters());
     const job = `${addresses.source.label} to ${addresses.target.label}`;
     const request = { job, stateFile, saved, runId, markerSalt, deletesExtra, overwritten };
     const start = await patience.insist(() => checkStart(request, keyspaces, { clock, random, signal }));

@@ -1,13 +1,13 @@
 /** Implements Keyspace for real servers: one database of the source and its counterpart in the target. */
 
 import { type Clock, delay } from "../../../node/base/clock.ts";
-import { codeOf, messageOf } from "../../../node/base/errors.ts";
+import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { Side } from "../../../operator/redis/address.ts";
 import { unlessRefused } from "../../../operator/redis/server.ts";
 import { countLastingKeys } from "../../../operator/redis/survey.ts";
 import type { KeyTask } from "../../../operator/redis/writer/key-writer.ts";
 import { isCoreType, LENGTH_COMMANDS } from "../../../operator/redis/writer/values.ts";
-import { KeyComparer } from "../../compare/key-comparer.ts";
+import { EXPIRY_LAG_MS, KeyComparer } from "../../compare/key-comparer.ts";
 import { otherSide } from "../../compare/sides.ts";
 import { KeyCopier } from "../key-copier.ts";
 import { type KeyPage, KeyPages, type ScanPosition } from "../key-pages.ts";
@@ -29,11 +29,6 @@ export interface KeyspaceDeps {
   readonly isAmbiguous: () => boolean;
 }
 
-/**
- * A key may expire up to this much later in the target, and still count as equal.
- * A relative TTL grows by the duration of the copy.
- */
-const EXPIRY_LAG_MS = 2000;
 /**
  * If copying a key takes longer than this, the key's TTL is set again in the target, because the delay has extended it.
  * A correction can be slow too, so up to MAX_CORRECTIONS are made.
@@ -122,6 +117,15 @@ export class ServerKeyspace implements Keyspace {
     // Wait and check again. A hash whose last field has just expired has no TTL, but the server will soon remove it.
     await delay(this.#deps.clock, EXPIRY_LAG_MS);
     return (await this.ends[side].call(["EXISTS", key])) !== 0;
+  }
+
+  async hasOtherValue(key: Buffer): Promise<boolean> {
+    let verdict = await this.#comparer.compare(key);
+    // The key may have expired while it was read.
+    if (verdict.kind === "changing") verdict = await this.#comparer.compare(key);
+    if (verdict.kind === "unreadable") throw new OperatingError("Refused", verdict.text);
+    if (verdict.kind !== "different") return verdict.kind === "changing";
+    return verdict.aspect !== "missing" && verdict.aspect !== "extra";
   }
 
   countLasting(side: Side): Promise<number | undefined> {

@@ -7,22 +7,26 @@
 
 import { present } from "../../../node/base/assert.ts";
 import type { Clock } from "../../../node/base/clock.ts";
-import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
 import type { Address, Side } from "../../../operator/redis/address.ts";
 import type { TableCounts } from "../../../operator/redis/approximate-counts.ts";
 import { Server } from "../../../operator/redis/server.ts";
-import { countKeys, findDatabases, readApproximateCounts, surveyDatabases } from "../../../operator/redis/survey.ts";
+import { countKeys, readApproximateCounts, surveyDatabases } from "../../../operator/redis/survey.ts";
 import { type LogReading, readLogs } from "../../../operator/redis/table-logs.ts";
 import { hasDatabase, inDatabase } from "../import-steps.ts";
 import { KeyPages, readFirstKeys } from "../key-pages.ts";
 import { type Plan, preflight } from "../preflight.ts";
 import type { ScanPace } from "../scan-pace.ts";
+import { readWriteCounters, type WriteCounters } from "../write-counters.ts";
 import type { Keyspaces } from "./keyspaces.ts";
 import { type KeyspaceDeps, ServerKeyspace } from "./server-keyspace.ts";
+import type { WriteTally } from "./write-tally.ts";
 
 interface KeyspacesDeps {
   readonly clock: Clock;
   readonly pace: ScanPace;
+  /** The observer of the target's address. */
+  readonly tally: WriteTally;
   readonly onStream: (key: Buffer, database: number) => void;
 }
 
@@ -38,11 +42,11 @@ export interface TargetSurvey {
 }
 
 const PROBED_KEYS = 100;
-const LOOKUPS_AT_ONCE = 500;
 
 export class ServerKeyspaces implements Keyspaces {
   readonly numbers: number[] = [];
   losses: readonly string[] = [];
+  unchecked: readonly number[] = [];
   sourceKeyCount = 0;
   outsideKeyCount = 0;
   hasInexactCounts = false;
@@ -56,10 +60,11 @@ export class ServerKeyspaces implements Keyspaces {
   readonly #keyspaces = new Map<number, ServerKeyspace>();
   readonly #servers = new Set<Server>();
   readonly #missingInTarget = new Set<number>();
-  /** The source's databases that have keys but are not imported. */
+  /** The source's databases that are not imported, and have keys or may have some. */
   #outside: readonly number[] = [];
   /** The most databases that the source has used at once. */
   #sourceDatabaseCount = 0;
+  #unobserved: Server | undefined;
   #closedBy: unknown;
 
   constructor(addresses: Readonly<Record<Side, Address>>, deps: KeyspacesDeps) {
@@ -88,7 +93,8 @@ export class ServerKeyspaces implements Keyspaces {
     if (!this.#isForAll) return [];
     const { plan } = this.at(0);
     const foreign: number[] = [];
-    for (const database of (await this.#withOwn("target", (own) => findDatabases(own, plan.target))).keys()) {
+    const { counts } = await this.#withOwn("target", (own) => surveyDatabases(own, plan.target));
+    for (const database of counts.keys()) {
       if (this.#keyspaces.has(database)) continue;
       if (await this.#withOwn("source", (own) => hasDatabase(own, plan.source, database))) foreign.push(database);
     }
@@ -104,20 +110,22 @@ export class ServerKeyspaces implements Keyspaces {
     return this.#outside.length === 0;
   }
 
-  async hasAnyOutside(keys: readonly Buffer[]): Promise<boolean> {
-    for (const database of this.#outside) {
-      const server = this.#connectTo({ ...this.#addresses.source, database });
-      if (await this.#withServer(server, () => hasAny(server, keys))) return true;
-    }
-    return false;
+  watchWriters(): Promise<void> {
+    return this.#deps.tally.begin(() => this.#readTargetCounters());
+  }
+
+  findOtherWriters(): Promise<string | undefined> {
+    return this.#deps.tally.findDoubt(() => this.#readTargetCounters());
   }
 
   async surveyTarget(): Promise<TargetSurvey> {
-    const { counts, isInexact } = await this.#withOwn("target", (own) => surveyDatabases(own, this.at(0).plan.target));
+    const { counts, isInexact, unchecked } = await this.#withOwn("target", (own) =>
+      surveyDatabases(own, this.at(0).plan.target),
+    );
     const imported = this.targets.map(({ address }) => address.database ?? 0);
     return {
-      isAmbiguous: counts.size > 1,
-      isWhole: counts.keys().every((database) => imported.includes(database)),
+      isAmbiguous: counts.size + unchecked.length > 1,
+      isWhole: [...counts.keys(), ...unchecked].every((database) => imported.includes(database)),
       keyCount: counts.values().reduce((sum, count) => sum + count, 0),
       isInexact,
     };
@@ -152,7 +160,7 @@ export class ServerKeyspaces implements Keyspaces {
 
   async discover(): Promise<readonly number[]> {
     const { ends, plan } = this.at(0);
-    const { counts, isInexact } = await surveyDatabases(ends.source, plan.source);
+    const { counts, isInexact, unchecked } = await surveyDatabases(ends.source, plan.source);
     this.#sourceDatabaseCount = Math.max(this.#sourceDatabaseCount, counts.size);
     const isNew = (database: number) => this.affectedBy(database).length === 0;
     const found: number[] = [];
@@ -174,7 +182,8 @@ export class ServerKeyspaces implements Keyspaces {
       ...this.#describeLeftOut(leftOut.filter((database) => !occupied.includes(database))),
       ...occupied.map(describeOccupied),
     ];
-    this.#outside = leftOut;
+    this.unchecked = this.#addresses.source.database === undefined ? unchecked.filter(isNew) : [];
+    this.#outside = [...leftOut, ...unchecked.filter(isNew)];
     this.outsideKeyCount = leftOut.reduce((sum, database) => sum + (counts.get(database) ?? 0), 0);
     return found;
   }
@@ -187,6 +196,16 @@ export class ServerKeyspaces implements Keyspaces {
 
   get #isForAll(): boolean {
     return this.#addresses.source.database === undefined && this.#addresses.target.database === undefined;
+  }
+
+  /** Reads through a connection that the tally does not hold back. */
+  #readTargetCounters(): Promise<WriteCounters> {
+    const { ends, plan } = this.at(0);
+    if (this.#unobserved === undefined) {
+      this.#unobserved = this.#connectTo({ ...this.#addresses.target, observer: undefined });
+      this.#unobserved.enterAs(ends.target);
+    }
+    return readWriteCounters(this.#unobserved, plan.target);
   }
 
   async #tryClaim(database: number, plan: Plan): Promise<boolean> {
@@ -240,10 +259,7 @@ export class ServerKeyspaces implements Keyspaces {
 
   /** Runs `work` on a temporary connection. Use it for work that sends SELECT, or for a database that is not open. */
   async #withOwn<Result>(side: Side, work: (server: Server) => Promise<Result>, database = 0): Promise<Result> {
-    return await this.#withServer(this.#connect(side, database), work);
-  }
-
-  async #withServer<Result>(server: Server, work: (server: Server) => Promise<Result>): Promise<Result> {
+    const server = this.#connect(side, database);
     try {
       return await work(server);
     } finally {
@@ -251,20 +267,6 @@ export class ServerKeyspaces implements Keyspaces {
       this.#servers.delete(server);
     }
   }
-}
-
-/** Returns whether the server's database has one of the keys. A key that the user may not read counts as missing. */
-async function hasAny(server: Server, keys: readonly Buffer[]): Promise<boolean> {
-  for (let start = 0; start < keys.length; start += LOOKUPS_AT_ONCE) {
-    const lookups = keys.slice(start, start + LOOKUPS_AT_ONCE).map((key) => ["EXISTS", key]);
-    for (const result of await server.callEach(lookups)) {
-      if (result === 1) return true;
-      // The server has refused SELECT.
-      if (codeOf(result) === "NotLoggedIn") return false;
-      if (result instanceof OperatingError && result.code !== "Refused") throw result;
-    }
-  }
-  return false;
 }
 
 function describeOccupied(database: number): string {

@@ -68,7 +68,7 @@ export class SourceWrites {
    * Call it at the end of an attempt to finish, after the last `examine`.
    */
   async findCounted(): Promise<string | undefined> {
-    const { follower, keyspaces, patience } = this.#deps;
+    const { follower, keyspaces } = this.#deps;
     await follower.discoverDatabases();
     const logged = compareLogs(this.#firstLogs, await this.#readLogs());
     const changeCount = logged?.writeCount ?? this.#countChanges() ?? 0;
@@ -83,14 +83,14 @@ export class SourceWrites {
     // An inexact count also falls when a sweep corrects it, so its fall explains nothing.
     const isInexact = this.#isFirstInexact || keyspaces.hasInexactCounts;
     const drop = isInexact ? 0 : countedDrop;
-    if (this.#vanished.size <= drop) return undefined;
     const caveat = isInexact ? " or expired, which its approximate key counts cannot tell apart yet" : "";
-    const finding = `${formatKeys(this.#vanished.size - drop)} came and went${caveat}`;
-    if (!this.#mayHoldForeignNames) return finding;
-    // If another database has one of the keys, its clients are active and explain the notifications.
-    const keys = [...this.#vanished].map((text) => Buffer.from(text, "latin1"));
-    if (!(await patience.insist(() => keyspaces.hasAnyOutside(keys))))
-      this.#doubt = `${finding}, and the source does not say in which database`;
+    const surplus = this.#vanished.size - drop;
+    if (!this.#mayHoldForeignNames) return surplus > 0 ? `${formatKeys(surplus)} came and went${caveat}` : undefined;
+    // Clients of another database may have caused the notifications, but nothing proves that.
+    // If the source has counted writes, a fall of its key count does not prove expiries either.
+    const doubtedCount = changeCount > 0 ? this.#vanished.size : surplus;
+    if (doubtedCount > 0)
+      this.#doubt = `${formatKeys(doubtedCount)} came and went${caveat}, and the source does not say in which database`;
     return undefined;
   }
 

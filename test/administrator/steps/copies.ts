@@ -3,7 +3,7 @@
  * empties a target with FLUSHALL.
  */
 
-import type { Contents } from "../../migration/checker.ts";
+import { type Contents, listDifferences } from "../../migration/checker.ts";
 import type { Dice } from "../../swarm/plan/dice.ts";
 import { demandEqual, demandSuccess, merge } from "../invariants.ts";
 import { databaseOf, familyOf, selectKeys } from "../keys.ts";
@@ -19,6 +19,8 @@ interface Copy {
   /** Whether the manual promises exit code 0. */
   readonly isPromised: boolean;
   readonly isWholeRestore?: boolean;
+  /** Whether exit code 0 says that the kept keys are equal to the copied ones. A partial restore does not say that. */
+  readonly comparesKept?: boolean;
   /** Returns false for a key that an application may change during the copy. */
   isAtRest(name: string): boolean;
 }
@@ -49,7 +51,7 @@ async function copy(world: World, dice: Dice, job: Copy): Promise<void> {
   if (code !== 0 || !isKnown || (isDryRun && target.limit !== undefined)) return;
   // A target with a memory limit may evict its older keys, so check only the copied keys there.
   const isChecked = (name: string) => isAtRest(name) && (target.limit === undefined || copied.has(name));
-  const wanted = isDryRun ? before : merge(copied, before, replaces);
+  const wanted = isDryRun ? before : merge(copied, before, replaces || job.comparesKept === true);
   demandEqual(selectKeys(wanted, isChecked), selectKeys(await target.read(), isChecked));
 }
 
@@ -58,12 +60,20 @@ async function importOnce(world: World, dice: Dice): Promise<void> {
   const replaces = dice.chance(0.4);
   const stateFile = `${world.seed}-${world.step}.json`;
   const flags = formatFlags({ "state-file": stateFile, replace: replaces, patience: !route.isSound && 2 });
+  const line = `pika import ${(await route.admit()).join(" ")} ${flags}`;
+  const [source, target, copied] = [route.source.place, route.target.place, await route.readWanted()];
+  const isIdle = (place: Place) => place.writer === undefined && world.jobsAt("target", place).length === 0;
+  const kept = selectKeys(await target.read(), (name) => copied.has(name));
+  const offered = selectKeys(copied, (name) => kept.has(name));
+  // Compare in both directions, because `listDifferences` lets a copy expire much later than its original.
+  const hasConflict = listDifferences(offered, kept).length + listDifferences(kept, offered).length > 0;
   await copy(world, dice, {
-    line: `pika import ${(await route.admit()).join(" ")} ${flags}`,
-    target: route.target.place,
-    copied: await route.readWanted(),
+    line,
+    target,
+    copied,
     replaces,
-    isPromised: route.isSound && route.source.place.writer === undefined,
+    comparesKept: true,
+    isPromised: route.isSound && isIdle(source) && (replaces || (isIdle(target) && !hasConflict)),
     isAtRest: route.isAtRest,
   });
 }

@@ -2,8 +2,8 @@
 
 import type { PikaProcess } from "../../support/processes/pika-process.ts";
 import type { Dice } from "../../swarm/plan/dice.ts";
-import { demandMirror, demandSuccess, findMissingConsent, type StartFacts, Violation } from "../invariants.ts";
-import { BRIEF, DATABASES, databaseOf, familyOf, isWorkKey, keyOf, listSome, selectKeys } from "../keys.ts";
+import { demandEqual, demandSuccess, findMissingConsent, type StartFacts, Violation } from "../invariants.ts";
+import { BRIEF, DATABASES, databaseOf, familyOf, isWorkKey, listSome, selectKeys } from "../keys.ts";
 import { Route } from "../route.ts";
 import { RIGHTS } from "../setup.ts";
 import type { Job, Step, World } from "../world.ts";
@@ -160,13 +160,12 @@ function repeat(world: World, dice: Dice, { route, stateFile, deletesExtra }: Jo
 }
 
 export async function finish(world: World, job: Job): Promise<void> {
-  const { route, process, foreign, changed } = job;
+  const { route, process, foreign } = job;
   const { source, target } = route;
   // A source whose user may not SELECT offers only database 0, so the target's other databases keep their keys.
   const isOffered = (name: string) => !route.isWhole || source.user !== "no-select" || databaseOf(name) === 0;
   const readTarget = async () =>
     selectKeys(await target.place.read(), (name) => route.covers(name) && isOffered(name) && route.isAtRest(name));
-  const before = foreign.size > 0 ? await readTarget() : undefined;
   source.place.writer?.beginWatch();
   const code = await world.run(`pika import finish --state-file ${job.stateFile}`);
   const isPlainToSee = route.isSound && route.isWhole && source.user === "owner";
@@ -182,10 +181,7 @@ export async function finish(world: World, job: Job): Promise<void> {
     throw new Violation("complete", "the import and finish have different exit codes");
   job.state = "finished";
   if (code !== 0) return;
-  const after = await readTarget();
-  const isIn = (names: ReadonlySet<string>) => (name: string) => names.has(keyOf(name)) || names.has(familyOf(name));
-  const wanted = await route.readWanted();
-  demandMirror({ wanted, before: before ?? after, after, isForeign: isIn(foreign), isChanged: isIn(changed) });
+  demandEqual(await route.readWanted(), await readTarget());
 }
 
 export const FOLLOWING_STEPS: Readonly<Record<string, Step>> = {

@@ -107,6 +107,16 @@ describe.runIf(hasKvrocks)("Kvrocks", () => {
     expect((await importBetween(`${kvrocks.url}/1`, table.url)).result).toMatch(/^the source has no database 1/);
   });
 
+  test("an import notices a write to Kvrocks", async () => {
+    const [kvrocks, table] = await Promise.all([startKvrocks(), startTable()]);
+    await kvrocks.ask("SET", "k", "v");
+    const url = await startProxy(kvrocks, (command) => (command[0] === "GET" ? ["GETSET", "k", "newer"] : command));
+    expect(await importBetween(url, table.url)).toEqual({
+      result: false,
+      text: expect.stringMatching(/not checked: .* it has taken writes.*--follow/),
+    });
+  });
+
   test("an import reports Kvrocks-only types and other namespaces as not copied", async () => {
     const [kvrocks, table] = await Promise.all([
       startKvrocks("--requirepass", "secret", "--repl-namespace-enabled", "yes"),

@@ -96,6 +96,7 @@ test("an import into Pika 3 reports values that Pika cannot store, and keeps an 
     '"expiring": a stream of Pika cannot expire',
     '"far": this Pika keeps no expiry that ends after January 2038',
     '"grouped": a stream of Pika cannot have consumer groups',
+    expect.stringMatching(/^"own": the target's key differs/),
   ]);
   expect([result, await readAll(pika)]).toEqual([false, before]);
 });

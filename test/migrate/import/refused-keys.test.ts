@@ -42,7 +42,13 @@ test.each(["server", "file"])(
     const outcome = await (kind === "server"
       ? importBetween(source.url, asUser(target.url))
       : run((deps) => runFileImport({ ...options, database: undefined, target: { url: asUser(target.url) } }, deps)));
-    expect(outcome).toEqual({ result: false, text: expect.stringMatching(/not copied: "other": .*NOPERM[^\n]*\n$/) });
+    expect([outcome.result, outcome.text.match(/^not .*/gm)?.sort()]).toEqual([
+      false,
+      [
+        expect.stringMatching(/^not copied: "app:2": .*differs/),
+        expect.stringMatching(/^not copied: "other": .*NOPERM/),
+      ],
+    ]);
     expect(await target.ask("MGET", "app:1", "other", "app:2")).toEqual(["1", null, "live"]);
   },
 );
@@ -51,10 +57,14 @@ test("an import reports a key whose name is too long, and treats user keys with 
   const [source, target] = await Promise.all([startRedis(), startTable()]);
   await source.ask("MSET", "k".repeat(70_000), "1", "pika-import:{1}mine", "2", "pika-import:probe", "3");
   await target.ask("SET", "pika-import:probe", "live");
-  expect(await importBetween(source.url, target.url)).toEqual({
-    result: false,
-    text: expect.stringMatching(/not copied: "k{100}"…: .*65,535 bytes\n$/),
-  });
+  const { result, text } = await importBetween(source.url, target.url);
+  expect([result, text.match(/^not .*/gm)?.sort()]).toEqual([
+    false,
+    [
+      expect.stringMatching(/^not copied: "k{100}"…: .*65,535 bytes$/),
+      expect.stringMatching(/"pika-import:probe": .*differs/),
+    ],
+  ]);
   expect(await target.ask("MGET", "pika-import:{1}mine", "pika-import:probe")).toEqual(["2", "live"]);
 });
 

@@ -119,7 +119,10 @@ test("an import keeps the target's existing keys unless --replace is given", asy
   const { result, text } = await importBetween(redis.url, table.url);
   expect(text).toContain("copied 1 key; left 2 as the target had them (--replace overwrites)\n");
   expect(text).toContain("the source has 3 keys; the target has 3 of them, and 4 in all\n");
-  expect([result, await table.ask("MGET", "small", "long", "other")]).toEqual([true, ["old", "old", "new"]]);
+  expect([result, await table.ask("MGET", "small", "long", "other")]).toEqual([false, ["old", "old", "new"]]);
+  expect(text).toContain(
+    `not copied: "small": the target's key differs (--replace overwrites): its value is "new" in the source, "old" in the target\n`,
+  );
   expect((await importBetween(redis.url, table.url, { isReplacing: true })).result).toBe(true);
   expect(await table.ask("DEL", "own")).toBe(1);
   expect(await readAll(table)).toEqual(await readAll(redis));

@@ -13,6 +13,7 @@ import { seedOr } from "../../support/random-budget.ts";
 import { asPika } from "../../support/redis/pika-stand-in.ts";
 import { makeFolder } from "../../support/temporary-folder.ts";
 
+const WRITTEN_MEANWHILE = /\nnot written: the changes that clients have made[^\n]*\n$/;
 const SEED = seedOr(1);
 const newPath = () => join(makeFolder(), "dump.rdb");
 
@@ -131,7 +132,8 @@ test("an export reads a list that keeps changing with one command, or reports th
       return command[0] === "LLEN" ? ["RPUSH", "queue", "more"] : command;
     });
   const path = newPath();
-  expect((await exportFile(await growingWith("9000000"), path)).result).toBe(true);
+  const whole = await exportFile(await growingWith("9000000"), path);
+  expect([whole.result, whole.text]).toEqual([false, expect.stringMatching(WRITTEN_MEANWHILE)]);
   expect(await readAll(await startFrom(path))).toEqual(await readAll(table));
   const run = await exportFile(await growingWith("99000000"), path);
   expect(run.text).toMatch(/; 1 could not be written\nnot written: "queue": the list changes faster/);
@@ -156,7 +158,7 @@ test("an exported stream can be loaded even if consumers read and acknowledged i
     at("XPENDING", 2, (command) => ["EVAL", script, "1", ...command.slice(1)]),
   );
   const path = newPath();
-  expect((await exportFile(url, path)).result).toBe(true);
+  expect(await exportFile(url, path)).toEqual({ result: false, text: expect.stringMatching(WRITTEN_MEANWHILE) });
   const owners = [
     ["early", "598"],
     ["late", "101"],
@@ -254,7 +256,8 @@ test.each(["3.5.5", "4.0.0"])("streams of Pika %s are exported, unless they are 
   );
   const path = newPath();
   const { result, text } = await exportFile(url, path);
-  expect([result, text]).toEqual([true, expect.stringMatching(/wrote 2 keys .*; 1 expired or were deleted/)]);
+  expect([result, text]).toEqual([false, expect.stringMatching(/wrote 2 keys .*; 1 expired or were deleted/)]);
+  expect(text).toMatch(WRITTEN_MEANWHILE);
   const loaded = await startFrom(path);
   expect(await readAll(loaded)).toEqual(await readAll(pika));
   expect(await loaded.ask("PTTL", "kept")).toBe(-1);

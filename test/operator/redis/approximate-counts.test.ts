@@ -34,5 +34,5 @@ test("SCAN decides which databases have keys, and the count only where SCAN is r
     return async ([, cursor]: readonly unknown[]): Promise<Reply> =>
       cursor === "0" ? [Buffer.from("7"), []] : [Buffer.from("0"), database === 4 ? [Buffer.from("k")] : []];
   };
-  expect(await scanForDatabases(counts, askIn)).toEqual([2, 4]);
+  expect(await scanForDatabases(counts, askIn)).toEqual({ found: [2, 4], unchecked: [3] });
 });

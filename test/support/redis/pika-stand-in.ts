@@ -36,6 +36,10 @@ const PRELUDE = `
   end
 `;
 
+const REPLICATION_INFO = `
+  local changes = redis.call('INFO', 'persistence'):match('rdb_changes_since_last_save:(%d+)')
+  return 'role:master\\r\\ndb0 binlog_offset=0 ' .. changes .. ',safety_purge=none\\r\\n'`;
+
 const OF_ALL_VERSIONS: Readonly<Record<string, string>> = {
   DBSIZE: "return 0",
   KEYS: "return list(ARGV[2], '')",
@@ -72,6 +76,8 @@ export function asPika(version: string): Rewrite {
   const scripts = { ...OF_ALL_VERSIONS, ...(version.startsWith("3") ? OF_VERSION_3 : OF_VERSION_4) };
   return ([name = "", ...rest]) => {
     if (name === "INFO" && rest[0] === "server") return ["ECHO", `pika_version:${version}\r\n`];
+    if (name === "INFO" && rest[0] === "replication") return ["EVAL", REPLICATION_INFO, "0"];
+    if (name === "CONFIG" && rest[1] === "write-binlog") return ["EVAL", "return {'write-binlog', 'yes'}", "0"];
     // Reject XINFO GROUPS and CONSUMERS.
     // The original Pika's code sends no reply to them, and reads past the end of their arguments.
     if (name === "XINFO" && rest[0] !== "STREAM") return ["NO-XINFO", ...rest];

@@ -14,6 +14,7 @@ const FIRST = { reason: "the first copy" };
 const PASSED_CHECKS = {
   keys: PASSED,
   scans: PASSED,
+  survey: PASSED,
   databases: PASSED,
   finalSteps: PASSED,
   census: PASSED,

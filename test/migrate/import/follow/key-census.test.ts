@@ -3,11 +3,11 @@
  * `finish` may report success only after it has made the target equal to the source again.
  */
 
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { workKeyOf } from "../../../../operator/redis/writer/work-keys.ts";
 import { reported, startSteps } from "../../../support/backup/final-steps-bench.ts";
 import { finish, follow, newStateFile } from "../../../support/backup/follow-bench.ts";
-import { openEnd, startProxy, startRedis, type TestEnd } from "../../../support/backup/import-bench.ts";
+import { openEnd, startProxy, startRedis, startTable, type TestEnd } from "../../../support/backup/import-bench.ts";
 import { startThreeNodes } from "../../../support/nodes/server-harness.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
@@ -33,6 +33,59 @@ test.each([
   expect(new Set((await target.ask("MGET", ...KEYS)) as string[])).toEqual(new Set(["v"]));
 });
 
+describe.each([
+  ["Redis", startRedis],
+  ["a table", startTable],
+])("import finish into %s", (_, start) => {
+  test("repairs one overwritten value that its sample does not show", async () => {
+    const [source, target, stateFile] = [await startRedis(), await start(), newStateFile()];
+    // The sample has the newest keys and those from RANDOMKEY, which this proxy fixes to k0.
+    const url = await startProxy(source, (command) => (command[0] === "RANDOMKEY" ? ["ECHO", "k0"] : command));
+    await source.ask("SET", "old", "v");
+    await follow({ url }, target, { stateFile }).copied();
+    await source.ask("MSET", ...HALF.flatMap((key) => [key, "v"]));
+    await target.ask("SET", "old", "other");
+    expect([(await finish(stateFile)).result, await target.ask("GET", "old")]).toEqual([true, "v"]);
+  });
+
+  test("compares no further values if only the import has written", async () => {
+    const [source, target, stateFile] = [
+      await startRedis("--rename-command", "DUMP", ""),
+      await start(),
+      newStateFile(),
+    ];
+    const many = KEYS.slice(0, 1100);
+    const lines = [
+      "SET gone v",
+      "XADD s 1 f v",
+      "XADD s 2 f v",
+      "XGROUP CREATE s g 0",
+      "XREADGROUP GROUP g c COUNT 1 STREAMS s >",
+    ];
+    await source.send([
+      ...lines.map((line) => line.split(" ")),
+      ["RPUSH", "list", ...many],
+      ["SADD", "set", ...many],
+      ["HSET", "hash", ...many.flatMap((key) => [key, "v"])],
+      ["ZADD", "zset", ...many.flatMap((key) => ["1", key])],
+      ["EXPIRE", "zset", "1000"],
+    ]);
+    const run = follow(source, target, { stateFile });
+    await run.copied();
+    const changes = [
+      "DEL gone",
+      "SET brief v",
+      "DEL brief",
+      "SADD set more",
+      "XACK s g 1",
+      "XREADGROUP GROUP g d STREAMS s >",
+    ];
+    await source.send(changes.map((line) => line.split(" ")));
+    expect((await finish(stateFile)).result).toBe(true);
+    expect(run.lines.join("\n")).not.toMatch(/each value|every key|full pass 2/);
+  });
+});
+
 test("import finish finds and deletes an extra key in the target, and ignores an earlier import's work key", async () => {
   const target = await startRedis();
   const { stateFile } = await startFollowing(target, ["k"]);
@@ -55,9 +108,11 @@ test.each([
 ])(
   "if the target hides its eviction count, import finish looks for missing keys (success: %s, missing key: %s)",
   async (isComplete, lost) => {
-    const url = await startProxy(await startRedis(), (command) =>
-      command[0] === "INFO" && ["memory", "stats"].includes(command[1] ?? "") ? ["NOSUCHCOMMAND"] : command,
-    );
+    const url = await startProxy(await startRedis(), (command) => {
+      // Let the key expire at once. Like an eviction, that is no write.
+      if (command[0] === "RESTORE" && command[1] === lost) return command.slice(0, 5).with(2, "1");
+      return command[0] === "INFO" && ["memory", "stats"].includes(command[1] ?? "") ? ["NOSUCHCOMMAND"] : command;
+    });
     const [source, stateFile] = [await startRedis(), newStateFile()];
     // Hide the key "lost" from the other checks. The key counts leave it out, because it has a TTL.
     // The sample has only the newest keys and those from RANDOMKEY, which this proxy fixes to k0.
@@ -65,8 +120,6 @@ test.each([
     await source.ask("SET", "lost", "v", "EX", "1000");
     await follow({ url: sourceUrl }, { url }, { stateFile }).copied();
     await source.send(HALF.map((key) => ["SET", key, "v"]));
-    const target = await openEnd(Number(new URL(url).port));
-    if (lost !== undefined) await target.ask("DEL", lost);
     const { result, lines } = await finish(stateFile);
     expect([result, lines.some((line) => line.startsWith('not copied: "lost"'))]).toEqual([isComplete, !isComplete]);
   },

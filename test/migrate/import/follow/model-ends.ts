@@ -141,7 +141,9 @@ export class ModelEnds {
       outsideKeyCount: 0,
       hasInexactCounts: false,
       readApproximateCounts: async () => undefined,
-      hasAnyOutside: async () => false,
+      unchecked: [],
+      watchWriters: () => this.#step(() => undefined),
+      findOtherWriters: () => this.#step(() => undefined),
       findForeignDatabases: async () => [],
       get sourceKeyCount() {
         return source.size;
@@ -199,6 +201,11 @@ export class ModelEnds {
       isInSource: (key) => this.#step(() => this.source.has(nameOf(key))),
       isOnlyIn: (side, key) =>
         this.#step(() => this[side].has(nameOf(key)) && this.source.has(nameOf(key)) !== this.target.has(nameOf(key))),
+      hasOtherValue: (key) =>
+        this.#step(() => {
+          const values = [this.source, this.target].map((side) => side.get(nameOf(key)));
+          return !values.includes(undefined) && values[0] !== values[1];
+        }),
       countLasting: (side) =>
         this.#step(
           () =>

@@ -82,11 +82,15 @@ describe.each([
     ]);
   });
 
-  test("finishes while clients write to the other database", async () => {
+  test("does not report success while clients write to the other database, which could hide such a client", async () => {
     const { source, stateFile } = await startBeside();
     let id = 0;
     const work = () => source.send([["INCR", "outside"], ["SET", `lock:${++id}`, "1"], ["DEL", `lock:${id}`], PAUSE]);
-    expect((await whileWriting(work, () => finish(stateFile))).result).toBe(true);
+    const { result, lines } = await whileWriting(work, () => finish(stateFile));
+    expect([result, lines.filter((line) => line.startsWith("not "))]).toEqual([
+      false,
+      [expect.stringMatching(UNCHECKED)],
+    ]);
   });
 
   test("finishes while keys expire in the other database", async () => {

@@ -152,7 +152,7 @@ test.each(["XADD", "XSETID", "XCLAIM", "XTRIM", "XDEL"])(
   },
 );
 
-test("an import succeeds if the source stream gets a new pending entry while it is being copied", async () => {
+test("an import copies a stream that gets a new pending entry meanwhile, and reports that write", async () => {
   const [source, table] = await Promise.all([startSource(READ.map((line) => line.split(" "))), startTable()]);
   const deliver = `redis.call('XADD', '@', '*', 'f', 'v')
     redis.call('XREADGROUP', 'GROUP', 'two', 'bob', 'STREAMS', '@', '>')
@@ -160,6 +160,7 @@ test("an import succeeds if the source stream gets a new pending entry while it 
   const busy = await startProxy(source, (command) =>
     command[0] === "XRANGE" ? ["EVAL", deliver, "0", ...command] : command,
   );
-  expect(await importBetween(busy, table.url)).toMatchObject({ result: true });
+  const { result, text } = await importBetween(busy, table.url);
+  expect([result, text.match(/^not .{19}/gm)]).toEqual([false, ["not copied: the changes"]]);
   expect([await source.ask("XLEN", "@"), await table.ask("XLEN", "@")]).toEqual([7, 6]);
 });
