@@ -10,6 +10,7 @@ import {
   describeVerdict,
   isComplete,
   notMade,
+  PASSED,
 } from "../../node/meta/safety/verdict.ts";
 import type { Address, Side } from "../../operator/redis/address.ts";
 import { isApproximate } from "../../operator/redis/approximate-counts.ts";
@@ -64,6 +65,14 @@ export async function hasDatabase(target: Server, facts: ServerFacts, database: 
 export function describeUnchecked(side: Side, databases: readonly number[]): string {
   const remedy = "allow SELECT and SCAN, or end the URL with /0 if only that database is wanted";
   return `whether the ${side} has keys in database ${listSome(databases)}; ${remedy}`;
+}
+
+/** KeyDB and Dragonfly let the elements of a collection expire, and only their RDB files show all those expiries. */
+export function checkMemberExpiries({ info }: Pick<ServerFacts, "info">): Check {
+  const isKeyDb = /keydb[^/]*$/i.test(info.get("executable") ?? "");
+  if (!isKeyDb && !info.has("dragonfly_version")) return PASSED;
+  const remedy = "import its RDB file if you use such expiries";
+  return notMade(`whether elements of collections have expiries in ${isKeyDb ? "KeyDB" : "Dragonfly"}; ${remedy}`);
 }
 
 /** Prints the server's address, product, version and key count. Returns the key count, or 0 if it is unknown. */

@@ -19,6 +19,7 @@ import { copyFunctions } from "./functions.ts";
 import {
   announce,
   checkEvictions,
+  checkMemberExpiries,
   type DatabaseImport,
   type DatabaseOutcome,
   describeUnchecked,
@@ -116,6 +117,7 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
     const verdict = {
       keys: checkThat(!isIncomplete),
       values: checkNone(journal.losses),
+      memberExpiries: checkMemberExpiries(first.plan.source),
       functions: checkNone(options.skipsFunctions ? [] : await importFunctions(first, output)),
       evictions: await patience.insist(() => checkEvictions(room, outcomes)),
       databases: checkThat(leftOut.length === 0 || addresses.source.database !== undefined),

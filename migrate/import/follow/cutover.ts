@@ -32,7 +32,9 @@ export type CutoverResult =
    */
   | {
       readonly kind: "finished";
-      readonly verdict: CopyVerdict<"keys" | "scans" | "databases" | "survey" | "finalSteps" | "census" | "writers">;
+      readonly verdict: CopyVerdict<
+        "keys" | "scans" | "databases" | "survey" | "memberExpiries" | "finalSteps" | "census" | "writers"
+      >;
     }
   /** The import cannot finish now, and keeps copying changes. */
   | { readonly kind: "refused"; readonly reason: string };
@@ -169,6 +171,7 @@ export class Cutover {
       scans: checkNone(follower.gaps),
       databases: checkNone([...keyspaces.losses, ...foreign.map(describeForeign)]),
       survey: keyspaces.unchecked.length === 0 ? PASSED : notMade(describeUnchecked("source", keyspaces.unchecked)),
+      memberExpiries: keyspaces.memberExpiries,
       finalSteps: checkNone(outcome.losses.concat(follower.eviction ?? [])),
       census,
       writers: this.#writes.conclude(),

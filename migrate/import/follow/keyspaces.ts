@@ -1,5 +1,6 @@
 /** The interfaces through which `pika import --follow` accesses the databases of the source and the target. */
 
+import type { Check } from "../../../node/meta/safety/verdict.ts";
 import type { Side } from "../../../operator/redis/address.ts";
 import type { TableCounts } from "../../../operator/redis/approximate-counts.ts";
 import type { LogReading } from "../../../operator/redis/table-logs.ts";
@@ -68,6 +69,8 @@ export interface Keyspaces {
   readonly hasInexactCounts: boolean;
   /** The source's databases that should be imported if they have keys, but that its user may not examine. */
   readonly unchecked: readonly number[];
+  /** Whether the source shows the expiries of all its collections' elements. */
+  readonly memberExpiries: Check;
   /** Starts watching the target for other clients' writes, and forgets those so far. A full pass must follow. */
   watchWriters(): Promise<void>;
   /** Returns why other clients may have written to the target since `watchWriters`, or undefined if none has. */

@@ -8,12 +8,13 @@
 import { present } from "../../../node/base/assert.ts";
 import type { Clock } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
+import type { Check } from "../../../node/meta/safety/verdict.ts";
 import type { Address, Side } from "../../../operator/redis/address.ts";
 import type { TableCounts } from "../../../operator/redis/approximate-counts.ts";
 import { Server } from "../../../operator/redis/server.ts";
 import { countKeys, readApproximateCounts, surveyDatabases } from "../../../operator/redis/survey.ts";
 import { type LogReading, readLogs } from "../../../operator/redis/table-logs.ts";
-import { hasDatabase, inDatabase } from "../import-steps.ts";
+import { checkMemberExpiries, hasDatabase, inDatabase } from "../import-steps.ts";
 import { KeyPages, readFirstKeys } from "../key-pages.ts";
 import { type Plan, preflight } from "../preflight.ts";
 import type { ScanPace } from "../scan-pace.ts";
@@ -108,6 +109,10 @@ export class ServerKeyspaces implements Keyspaces {
 
   get isWholeSource(): boolean {
     return this.#outside.length === 0;
+  }
+
+  get memberExpiries(): Check {
+    return checkMemberExpiries(this.at(0).plan.source);
   }
 
   watchWriters(): Promise<void> {

@@ -145,3 +145,15 @@ test("databases that the user may neither count nor select are not checked, and 
   expect(await compareAsText(url, redis.url)).toEqual({ isEqual: false, text: expect.stringMatching(line) });
   expect(await importBetween(`${url}/0`, redis.url)).toMatchObject({ result: true });
 });
+
+test.each([
+  ["KeyDB", "executable:/usr/bin/keydb-server"],
+  ["Dragonfly", "dragonfly_version:df-v1.34.0"],
+])("the expiries of elements in a running %s are not checked", async (name, field) => {
+  const [source, table] = await Promise.all([startRedis(), startTable()]);
+  await source.ask("SADD", "set", "a");
+  const info = ["EVAL", "return redis.call('INFO', 'server') .. ARGV[1]", "0", `${field}\r\n`];
+  const url = await startProxy(source, (command) => (command.join(" ") === "INFO server" ? info : command));
+  const line = new RegExp(`not checked: whether elements of collections have expiries in ${name}; import its RDB file`);
+  expect(await importBetween(url, table.url)).toEqual(failing(line));
+});

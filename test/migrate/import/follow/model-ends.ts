@@ -12,6 +12,7 @@ import { SharedPatience } from "../../../../migrate/import/follow/shared-patienc
 import { delay } from "../../../../node/base/clock.ts";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import { Prng } from "../../../../node/base/prng.ts";
+import { PASSED } from "../../../../node/meta/safety/verdict.ts";
 import { Patience } from "../../../../operator/redis/patience.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
 
@@ -142,6 +143,7 @@ export class ModelEnds {
       hasInexactCounts: false,
       readApproximateCounts: async () => undefined,
       unchecked: [],
+      memberExpiries: PASSED,
       watchWriters: () => this.#step(() => undefined),
       findOtherWriters: () => this.#step(() => undefined),
       findForeignDatabases: async () => [],
