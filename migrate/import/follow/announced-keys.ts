@@ -22,6 +22,7 @@ export interface Announcements {
 }
 
 export interface WatchFacts extends Omit<TargetSurvey, "keyCount" | "isInexact"> {
+  readonly hasImportedKeys: boolean;
   /** By how much the target's key count fell during the watch. 0 if the counts are inexact. */
   readonly expiredKeyCount: number;
   /** How many hash fields expired during the watch. Undefined if the target does not report that. */
@@ -103,12 +104,18 @@ export class AnnouncedKeys {
     const namesOf = (...kinds: Kind[]) => judged.filter(({ kind }) => kinds.includes(kind)).map(({ name }) => name);
     const [gone, hashes, namesakes] = [namesOf("gone"), namesOf("hash"), namesOf("namesake")];
     const spareKeyCount = facts.expiredKeyCount - gone.length;
+    // A key that another database has was written there. Any other key may have been deleted here, as a lock is.
+    // Beside other databases that is only a suspicion, which does not matter if the imported ones have nothing to lose.
+    const suspects = facts.isWhole || facts.hasImportedKeys ? gone.map((name) => fromName(name).key) : [];
+    const absent = await this.#keyspaces.listAbsent(suspects, facts.others);
     const spareFieldCount = Math.max(0, facts.expiredFieldCount ?? hashes.length);
     const unexplained = [
       ...[...namesakes, ...hashes.slice(spareFieldCount)].slice(
         facts.isAmbiguous ? Math.max(0, spareKeyCount - moreCount) : 0,
       ),
-      ...(facts.isWhole && spareKeyCount < 0 ? gone : []),
+      ...(facts.expiredKeyCount < absent.length
+        ? absent.map((key) => toName(key, this.#keyspaces.numbers[0] ?? 0))
+        : []),
     ];
     for (const name of unexplained) this.#unexplained.add(name);
     if (facts.expiredFieldCount === undefined) for (const name of hashes) this.#undecided.add(name);

@@ -11,7 +11,7 @@ import { OperatingError } from "../../../node/base/errors.ts";
 import type { Check } from "../../../node/meta/safety/verdict.ts";
 import type { Address, Side } from "../../../operator/redis/address.ts";
 import type { TableCounts } from "../../../operator/redis/approximate-counts.ts";
-import { Server } from "../../../operator/redis/server.ts";
+import { Server, unlessRefused } from "../../../operator/redis/server.ts";
 import { countKeys, readApproximateCounts, surveyDatabases } from "../../../operator/redis/survey.ts";
 import { type LogReading, readLogs } from "../../../operator/redis/table-logs.ts";
 import { checkMemberExpiries, hasDatabase, inDatabase } from "../import-steps.ts";
@@ -36,6 +36,8 @@ export interface TargetSurvey {
   readonly isAmbiguous: boolean;
   /** True if every non-empty database of the target is part of the import. */
   readonly isWhole: boolean;
+  /** The target's databases that have keys, and are not part of the import. */
+  readonly others: readonly number[];
   /** The keys in all databases, including expired keys that the server has not removed yet. */
   readonly keyCount: number;
   /** Whether `keyCount` may be too high, because the target is an approximate table. */
@@ -131,9 +133,24 @@ export class ServerKeyspaces implements Keyspaces {
     return {
       isAmbiguous: counts.size + unchecked.length > 1,
       isWhole: [...counts.keys(), ...unchecked].every((database) => imported.includes(database)),
+      others: [...counts.keys()].filter((database) => !imported.includes(database)),
       keyCount: counts.values().reduce((sum, count) => sum + count, 0),
       isInexact,
     };
+  }
+
+  /** Returns those of the keys that none of these databases of the target is known to have. */
+  async listAbsent(keys: readonly Buffer[], databases: readonly number[]): Promise<readonly Buffer[]> {
+    let absent = keys;
+    for (const database of databases) {
+      if (absent.length === 0) break;
+      const counts = await this.#withOwn("target", async (own) => {
+        if ((await unlessRefused(own.call(["SELECT", database]))) === undefined) return [];
+        return await Promise.all(absent.map((key) => unlessRefused(own.call(["EXISTS", key]))));
+      });
+      absent = absent.filter((_, index) => !Number(counts[index]));
+    }
+    return absent;
   }
 
   readLogs(side: Side): Promise<LogReading | undefined> {

@@ -106,6 +106,8 @@ class WriteWatch {
     const isInexact = before.isInexact || now.isInexact;
     const { written, unexplained, undecided } = await this.#announced.examine(keys, {
       isWhole,
+      others: now.others,
+      hasImportedKeys: now.importedKeyCount > 0,
       isAmbiguous: before.isAmbiguous || now.isAmbiguous,
       expiredKeyCount: isInexact ? 0 : before.keyCount - now.keyCount,
       expiredFieldCount: logged?.isComplete ? logged.fieldExpiryCount : countExpiredFields(before, now),

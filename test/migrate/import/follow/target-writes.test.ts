@@ -54,6 +54,24 @@ test.each([
   },
 );
 
+test("an import into one of several databases refuses a target in which locks come and go, but not one with writes to another", async () => {
+  const table = await startTable();
+  await table.send([
+    ["SELECT", "1"],
+    ["SET", "kept", "1"],
+    ["SELECT", "0"],
+  ]);
+  expect(await planUnderWrites(table, "INCR KEY", "/1")).toMatch(/^true.*no writes seen/s);
+  const lock = () =>
+    table.send([
+      ["SET", "lock", "1"],
+      ["DEL", "lock"],
+      ["BLPOP", "nothing", "0.01"],
+    ]);
+  expect(await whileWriting(lock, () => plan(`${table.url}/0`))).toMatch(/may take writes from other clients/);
+  expect(await whileWriting(lock, () => plan(`${table.url}/2`))).toMatch(/^true/);
+});
+
 test("an import detects writes by the change counter of a target Redis that sends no notifications", async () => {
   const redis = await startSilentRedis();
   const write = () => redis.send(KEYS.map(() => ["INCR", "counter"]));
@@ -85,12 +103,14 @@ test("an import refuses a target whose hashes changed during its first check, al
     ]),
   );
   let [readingCount, count] = [0, 0];
+  let isWatching = false;
   const url = await startProxy(table, (command) => {
+    isWatching ||= command[1] === "TRACKING";
     if (command[1] !== "LOGS") return command;
-    readingCount++;
+    if (isWatching) readingCount++;
     return ["PIKA", "UNKNOWN"];
   });
-  // Write only during the import's first check of the target, which ends with the second PIKA LOGS.
+  // Write only during the import's first check of the target, which ends with the second PIKA LOGS after it has begun to watch.
   const write = async () => {
     if (readingCount < 2) await table.ask("HINCRBY", `k${count++}`, "f", "1");
     await table.ask("BLPOP", "nothing", "0.05");
