@@ -42,7 +42,8 @@ function setUp(shape: { tableCount: number; replicaCount: number; limit: number 
   const clock = new VirtualClock();
   const store = { statistics: async () => NO_STATISTICS };
   const server = { tables: { all: () => views }, clients: { countByTable: () => new Map() } };
-  const plane = { replicas: { all }, executors: { keyspaceOf }, engine: { account: new TimeAccount(clock) } };
+  const engine = { account: new TimeAccount(clock), slot: () => undefined };
+  const plane = { replicas: { all }, executors: { keyspaceOf }, engine };
   const series = new TableSeries(limit);
   const figures = new NodeFigures({ clock, store, server, plane, series } as unknown as NodeFiguresDeps);
   const metrics = new Metrics();

@@ -20,10 +20,11 @@ async function run(line: string): Promise<unknown> {
 
 function createCluster(): KubernetesCluster {
   const status = { conditions: [{ type: "PasswordUnknown", status: "True" }] };
+  const object = { metadata: { name: "demo" }, spec: { nodes: {}, manager: { replicas: 1 } } };
   const link = {
     name: "demo",
-    object: { metadata: { name: "demo" }, spec: { nodes: {}, manager: { replicas: 1 } } },
-    kubectl: { scope: {} },
+    object,
+    kubectl: { scope: {}, get: async () => object },
     listMembers: async () => [{ metadata: { name: "orders" }, spec: { clusterRef: { name: "demo" } }, status }],
     listPods: async () => [{ metadata: { name: "demo-nodes-0" }, status: { phase: "Running" } }],
     readSecret: async (name: string) => ({ password: `that of ${name}` }),

@@ -15,6 +15,7 @@ const PASSED_CHECKS = {
   keys: PASSED,
   scans: PASSED,
   survey: PASSED,
+  memberExpiries: PASSED,
   databases: PASSED,
   finalSteps: PASSED,
   census: PASSED,

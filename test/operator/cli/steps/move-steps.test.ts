@@ -32,6 +32,7 @@ async function pika(line: string, worldAt: (seconds: number) => World) {
     status: async () => ({ epoch: 7, moves: now().moves }),
     node: async (name: string) => nodeOf(name),
     drain: async (name: string) => ({ node: nodeOf(name) }),
+    previewDrain: async () => ({ replicas: 1, kept: 0, obstacles: [] }),
     retire: async (name: string) => {
       if (nodeOf(name).replicas > 0) throw new OperatingError("HoldsReplicas", "it holds replicas");
     },
