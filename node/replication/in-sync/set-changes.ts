@@ -37,7 +37,7 @@ export interface SetChangesDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly source: TopologySource;
-  readonly manager: Pick<ManagerPort, "kept" | "changeSets">;
+  readonly manager: Pick<ManagerPort, "kept" | "keptAtStart" | "changeSets">;
   readonly leaders: Pick<SyncLeaders, "groups">;
   readonly leader: Pick<ReplicationLeader, "followersOf" | "isLinked">;
   readonly grants: Pick<LeaseRenewer, "isMissed" | "epochOf">;
@@ -74,7 +74,7 @@ export class SetChanges {
   #marks: readonly NodeMarks[] = [];
   #joinPoints = new Map<ReplicaId, JoinPoint>();
   readonly #unlinkedSinceMs = new Map<NodeId, number>();
-  /** Until when each node's first link is awaited. −Infinity once it has had one. */
+  /** Until when each node's first link is awaited. −Infinity once it has had one, or if it is not new. */
   readonly #firstLinkDueMs = new Map<NodeId, number>();
   /** The last reason that was logged for each node. */
   readonly #logged = new Map<NodeId, DropReason>();
@@ -84,6 +84,9 @@ export class SetChanges {
 
   constructor(deps: SetChangesDeps) {
     this.#deps = deps;
+    // A node in the stored topology is not new. It may never return after a stop of the whole cluster.
+    for (const node of deps.manager.keptAtStart?.nodes.keys() ?? [])
+      this.#firstLinkDueMs.set(node, Number.NEGATIVE_INFINITY);
     this.owed = new OwedAcknowledgements({ leader: deps.leader, isMissed: (node) => deps.grants.isMissed(node) });
   }
 
