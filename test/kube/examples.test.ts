@@ -192,7 +192,8 @@ describe.runIf(hasOwnControlPlane("the examples on an API server"))("a real API 
   test.each(files.filter((name) => name !== LOCAL_ONLY))("accepts the example %s", async (name) => {
     const objects = readObjects(name);
     expect(objects).not.toEqual([]);
-    for (const object of objects) {
+    // The examples' namespaces exist already.
+    for (const object of objects.filter(({ kind }) => kind !== "Namespace")) {
       await waitFor(
         () =>
           dryRun(object).then(Boolean, (error: Error) =>

@@ -67,6 +67,8 @@ it("CLUSTER SLOTS returns the announced host, else the listen address, or the ho
 it("each INFO section reports the node's actual state", async () => {
   const running = await start({ fsync: "always", cacheBytes: "8Mi" });
   const redis = new Redis({ port: running.clientPort, host: "127.0.0.1", retryStrategy: () => null });
+  // The client's handshake tries a command of later Redis versions.
+  await redis.config("RESETSTAT");
   await redis.set("a", "1");
   await redis.call("NOSUCH").catch(() => undefined);
   await redis.hget("a", "f").catch(() => undefined);
