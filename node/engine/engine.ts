@@ -14,7 +14,7 @@
  */
 
 import { assert } from "../base/assert.ts";
-import { readU64, writeU64 } from "../base/bytes/bytes.ts";
+import { writeU64 } from "../base/bytes/bytes.ts";
 import type { Clock } from "../base/clock.ts";
 import { codeOf } from "../base/errors.ts";
 import { Pace } from "../base/time/pace.ts";
@@ -48,6 +48,7 @@ import {
 import { decodeSlotRecord, encodeSlotRecord, type SlotRecord } from "./format/slot-record.ts";
 import { IncomingGenerations } from "./incoming-generations.ts";
 import { WholeIterator } from "./long-records/whole-iterator.ts";
+import { readNextGeneration } from "./next-generation.ts";
 import { IndexBuilder } from "./ordered/index-builder.ts";
 import type { IndexState } from "./ordered/index-format.ts";
 import { IndexMerger, type IndexWorkDeps } from "./ordered/index-merger.ts";
@@ -270,8 +271,6 @@ export class Engine {
   /** Opens the database and reads its slot records. */
   async open(): Promise<void> {
     await this.#store.open();
-    const counters = this.#store.getSync(countersKey());
-    if (counters !== undefined) this.#nextGeneration = readU64(counters, 0);
     const iterator = this.#store.iterate(slotKeyRange());
     for (;;) {
       const entries = await iterator.next(OPEN_SLICE);
@@ -282,6 +281,9 @@ export class Engine {
       }
     }
     await iterator.close();
+    const generations = this.#stored.values().map(({ record }) => record.generation);
+    const unused = await readNextGeneration(this.#store, generations);
+    this.#nextGeneration = Math.max(this.#nextGeneration, unused);
     await this.incoming.recover();
   }
 
