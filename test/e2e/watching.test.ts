@@ -144,7 +144,7 @@ test("a killed node is shown as down, the others still answer, and the time line
   await waitFor(async () => {
     const { events } = await cluster.ask((client) => client.events());
     const ofNode = events.filter(({ id, node }) => id > lastId && node === "node-2").toReversed();
-    expect(ofNode.map(({ kind }) => kind)).toEqual(["NodeDown", "Failover", "Failover"]);
+    expect(ofNode.map(({ kind }) => kind)).toEqual(["NodeDown", "Failover"]);
     expect(ofNode.flatMap(({ tables }) => tables).toSorted()).toEqual(["default", "ledger"]);
     return true;
   });
