@@ -26,6 +26,8 @@ interface Runner {
 
 const KEY = "planted-key";
 const VALUE = "planted-value";
+/** The entries of a connection Secret that hold no secret. */
+const PUBLIC_KEYS = new Set(["type", "provider", "host", "port", "username", "ssl"]);
 
 export function definePluginCases(groundOf: () => PluginGround): void {
   let runner: Runner;
@@ -99,7 +101,10 @@ async function checkViewer({ plugin, place, pika }: Runner): Promise<void> {
   expect(table).toContain("the read-only token shows no hot or large keys");
   expect(table).not.toContain(KEY);
   expect(drain).toMatchObject({ code: 1, stderr: expect.stringContaining('missing right: get secrets "demo-secret"') });
-  expect(prompt).toMatchObject({ code: 1, stderr: expect.stringContaining("missing right: create pods/portforward") });
+  expect(prompt).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('missing right: get secrets "demo.default.password"'),
+  });
 }
 
 async function checkPods({ plugin, place, pika }: Runner): Promise<void> {
@@ -126,7 +131,8 @@ async function checkReport({ plugin, place, pika }: Runner): Promise<void> {
   expect(files.get("logs/demo-manager-0.log")).toContain('"level":"info"');
   expect([...files.values()].join()).toContain("message from a script");
   const { items } = JSON.parse(await place.kubectl(["get", "secrets", "-o", "json"]));
-  const stored = (items as { data: Record<string, string> }[]).flatMap(({ data }) => Object.values(data));
+  const entries = (items as { data: Record<string, string> }[]).flatMap(({ data }) => Object.entries(data));
+  const stored = entries.filter(([key]) => !PUBLIC_KEYS.has(key)).map(([, value]) => value);
   const secrets = stored.map((value) => atob(value).trim()).filter((text) => text !== "");
   expect(secrets).toContain("quick-start-only");
   expect(findLeaks(files, [KEY, VALUE, ...secrets])).toEqual([]);
