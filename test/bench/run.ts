@@ -8,16 +8,16 @@
  *   --rounds 3, --quick   shorten the run. `--quick` gives `modules` a tenth of its data.
  *   --long                gives `memory` 10 GB of data
  *   --data-scale 0.1      scales the data, but not the memory, of `beyond-memory*`, `abandoned-reads` and `backup`
- *   --cases a,b           selects cases of `large-commands` (such as zunionstore,lrem), `kvrocks` (such as mset,lpush)
- *                         or `synchronous` (together, spread, distant, cold and rivals)
+ *   --cases a,b           selects cases of `large-commands` (such as zunionstore,lrem), `kvrocks` (such as mset,lpush),
+ *                         `families` (such as sets,copies) or `synchronous` (together, spread, distant, cold and rivals)
  *   --keep DIRECTORY      keeps the data of `beyond-memory-keys` and `beyond-memory-30gb` for later runs
  *   --root CHECKOUT       measures another checkout in `beyond-memory-keys`, `beyond-memory-30gb`, `large-commands`,
- *                         `abandoned-reads` and `slow-follower`. `queues` compares this checkout with it.
+ *                         `families`, `abandoned-reads` and `slow-follower`. `queues` compares this checkout with it.
  *   --move-gb 10, --move-value-bytes 64000, --move-keys 3000000, --move-fields 10000000, --move-string-mib 256
  *                         size the cases of `moves`. A slot size or count of 0 skips its case.
  *   --move-mibps N        overrides the default bandwidth limit in `moves`
  *
- * All `beyond-memory*` parts need root, Go and micromamba. `kvrocks`, `synchronous` and `modules` need micromamba.
+ * All `beyond-memory*` parts need root, Go and micromamba. `kvrocks`, `families`, `synchronous` and `modules` need micromamba.
  * `backup` and `standby` need micromamba and 30 GB of disk.
  */
 
@@ -45,6 +45,7 @@ import { benchQueues } from "./cluster/queues.ts";
 import { benchSlowFollower } from "./cluster/slow-follower.ts";
 import { benchStandby } from "./cluster/standby.ts";
 import { benchSynchronous } from "./cluster/synchronous.ts";
+import { benchFamilies } from "./families/families.ts";
 import { judgeBesideRedis } from "./harness/judge-rows.ts";
 import { printJudgement } from "./harness/judgement.ts";
 import { loadsOf } from "./harness/loads.ts";
@@ -83,6 +84,7 @@ const PARTS: Readonly<Record<string, readonly [title: string, run: (options: Ben
   "abandoned-reads": ["Reads whose clients have gone", benchAbandonedReads],
   neighbours: ["One table beside another", () => benchNeighbours(0)],
   "neighbours-io-threads": ["One table beside another, with an I/O thread", () => benchNeighbours(1)],
+  families: ["Every family of commands, and copies, with the widest gaps first", benchFamilies],
   "large-commands": ["Commands over many keys or elements", benchLargeCommands],
   "large-values": ["Small commands beside large values", ({ rounds }) => benchLargeValues({ rounds })],
   "beyond-memory": ["Data larger than memory, beside Kvrocks", (options) => benchBeyondMemory(USUAL_DATA, options)],
@@ -202,7 +204,7 @@ async function main(): Promise<void> {
     if (name.startsWith("failover") && !(hasEtcd() && canRun("the benchmark of failovers", findSealLack()))) continue;
     if (name.startsWith("beyond-memory") && !canLimitMemory()) continue;
     if (
-      (name === "modules" || name === "kvrocks" || name === "synchronous") &&
+      ["modules", "kvrocks", "families", "synchronous"].includes(name) &&
       !canRun("the benchmark beside Kvrocks", hasMicromamba() ? "" : MICROMAMBA_ADVICE)
     )
       continue;

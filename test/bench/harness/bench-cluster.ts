@@ -70,7 +70,7 @@ export class BenchCluster {
   constructor(shape: ClusterShape) {
     this.#shape = shape;
     this.#directory = shape.directory ?? mkdtempSync(join(tmpdir(), "pika-bench-"));
-    if (shape.directory === undefined) guardCluster(this.#program, join(this.#directory, "data"), this.#directory);
+    if (shape.directory === undefined) guardCluster(this.program, join(this.#directory, "data"), this.#directory);
   }
 
   /** Starts the cluster with `pika up`. A restart reuses the same ports. */
@@ -78,7 +78,7 @@ export class BenchCluster {
     const portBase = this.#local?.portBase ?? (await findPortBase(this.#shape.nodeCount));
     const local = new LocalClusterProcess("bench", portBase, join(this.#directory, "data"));
     this.#local = local;
-    local.program = this.#program;
+    local.program = this.program;
     mkdirSync(local.dataDir, { recursive: true });
     check(await local.up(local.write("cluster.yaml", manifestOf(local, this.#shape))));
     this.managerPid = local.pidOf("manager-0") ?? Number.NaN;
@@ -133,7 +133,7 @@ export class BenchCluster {
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
-  get #program(): string {
+  get program(): string {
     return join(this.#shape.root ?? ROOT, "bin/pika");
   }
 
@@ -142,6 +142,6 @@ export class BenchCluster {
   }
 }
 
-function check({ code, stdout, stderr }: CommandResult): void {
+export function check({ code, stdout, stderr }: CommandResult): void {
   if (code !== 0) throw new Error(`pika exited with ${code}: ${stdout}${stderr}`);
 }
