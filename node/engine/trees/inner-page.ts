@@ -135,12 +135,10 @@ function addToCounts(page: View, index: number, delta: number): void {
   const { buf, end } = page;
   const last = end - KEYED_INNER_SLOT_BYTES * slotCount(page);
   for (let at = end - KEYED_INNER_SLOT_BYTES * (index + 1); at >= last; at -= KEYED_INNER_SLOT_BYTES) {
-    const low = (((buf[at + 7] as number) << 16) | ((buf[at + 8] as number) << 8) | (buf[at + 9] as number)) + delta;
-    if (low >= 0 && low <= 0xffffff) {
-      buf[at + 7] = low >>> 16;
-      buf[at + 8] = low >>> 8;
-      buf[at + 9] = low;
-    } else writeU48(buf, at + 4, readU48(buf, at + 4) + delta);
+    // Most changes are small, and affect only the last byte of a total.
+    const low = (buf[at + 9] as number) + delta;
+    if (low >= 0 && low <= 0xff) buf[at + 9] = low;
+    else writeU48(buf, at + 4, readU48(buf, at + 4) + delta);
   }
 }
 
