@@ -1,7 +1,7 @@
 /**
  * PFADD, PFCOUNT and PFMERGE.
  * Redis's PFCOUNT caches its result in the value. This PFCOUNT does not, because a read must not create a log entry.
- * It uses a cached count if the value already has a valid one, and otherwise computes the count on every call.
+ * It uses a cached count if the value already has a valid one, and otherwise the node's own cache (count-cache.ts).
  */
 
 import { assert } from "../../base/assert.ts";

@@ -12,7 +12,8 @@ import type { Transaction } from "../../engine/transaction.ts";
 import type { LiveRecord } from "../record.ts";
 import { Scratch } from "../scratch.ts";
 import { copyFromString, stringSize, writeString } from "../string/string.ts";
-import { countDense, DENSE_BYTES, mergeDense, packDense, readDenseRegister, writeDenseRegister } from "./dense.ts";
+import { CountCache } from "./count-cache.ts";
+import { DENSE_BYTES, mergeDense, packDense, readDenseRegister, writeDenseRegister } from "./dense.ts";
 import { REGISTER_COUNT } from "./element-hash.ts";
 import { estimateCount, RankHistogram } from "./estimate.ts";
 import { countSparse, EMPTY_SPARSE, MAX_SPARSE_BYTES, mergeSparse, SparseRuns } from "./sparse.ts";
@@ -36,6 +37,7 @@ const EMPTY = Buffer.concat([Buffer.from("HYLL\x01".padEnd(HEADER_BYTES, "\0")),
 
 const scratch = new Scratch();
 const histogram = new RankHistogram();
+const denseCounts = new CountCache();
 
 /**
  * Decodes a sparse or dense HyperLogLog into one byte per register, ignoring its cached count.
@@ -88,9 +90,8 @@ export class HyperLogLog {
     const start = this.#start;
     if (((buf[start + STALE_AT] as number) & STALE) === 0) return buf.readBigInt64LE(start + COUNT_AT);
     if (this.#isOverlong) return undefined;
-    histogram.clear();
-    if (this.isDense) countDense(histogram, buf, start + HEADER_BYTES);
-    else if (!countSparse(histogram, buf, start + HEADER_BYTES, start + this.#size)) return undefined;
+    if (this.isDense) return denseCounts.estimate(buf, start + HEADER_BYTES);
+    if (!countSparse(histogram.clear(), buf, start + HEADER_BYTES, start + this.#size)) return undefined;
     return estimateCount(histogram);
   }
 

@@ -25,6 +25,21 @@ test("PFCOUNT of a single key returns the cached count until a register changes"
   expect(runner.call("PFCOUNT", "k")).toBe(2);
 });
 
+test("PFCOUNT of a dense value follows every change of a register, also between values that are nearly equal", () => {
+  const runner = new CommandRunner(dataCommands);
+  runner.call("PFADD", "k", ...Array.from({ length: 4000 }, (_, i) => i));
+  expect(runner.call("STRLEN", "k")).toBe(12_304);
+  runner.call("COPY", "k", "old");
+  const counts = new Set<unknown>();
+  for (let i = 0; i < 30; i++) {
+    runner.call("PFADD", "k", `new:${i}`);
+    // With two keys, PFCOUNT merges the registers and uses no cache.
+    for (const key of ["k", "k", "old"]) expect(runner.call("PFCOUNT", key)).toBe(runner.call("PFCOUNT", key, "none"));
+    counts.add(runner.call("PFCOUNT", "k"));
+  }
+  expect(counts.size).toBeGreaterThan(15);
+});
+
 test("PFADD adds none of its elements if it finds the value corrupt", () => {
   const runner = new CommandRunner(dataCommands);
   const half = `${HEADER}\x5f\xff`;
