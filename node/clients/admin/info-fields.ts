@@ -86,3 +86,11 @@ export const FIELDS_SINCE_72: ReadonlySet<string> = new Set(
   instantaneous_eventloop_duration_usec, acl_access_denied_auth, acl_access_denied_cmd, acl_access_denied_key,
   acl_access_denied_channel`.split(/,\s+/),
 );
+
+/** The default fields of each section in Redis 7.0. */
+export const INFO_FIELDS_70: typeof INFO_FIELDS = Object.fromEntries(
+  Object.entries(INFO_FIELDS).map(([section, all]) => [
+    section,
+    Object.fromEntries(Object.entries(all).filter(([name]) => !FIELDS_SINCE_72.has(name))),
+  ]),
+);

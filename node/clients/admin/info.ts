@@ -14,7 +14,7 @@ import { modeOf, versionOf } from "../commands/redis-version.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
 import { countBlockingKeys } from "./blocking-keys.ts";
 import type { ClientList } from "./client-list.ts";
-import { FIELDS_SINCE_72, INFO_FIELDS } from "./info-fields.ts";
+import { FIELDS_SINCE_72, INFO_FIELDS, INFO_FIELDS_70 } from "./info-fields.ts";
 import { keepFollowersOfTable } from "./info-replication.ts";
 import { countWatchedKeys } from "./info-watches.ts";
 import { connectionLines, quotaLines } from "./quota-info.ts";
@@ -82,10 +82,21 @@ export interface TableCounts {
 
 function sectionText(section: string, lines: InfoLines, { modules }: TableView): string {
   const title = TITLES[section] ?? `${section[0]?.toUpperCase()}${section.slice(1)}`;
-  const text = Object.entries(lines).map(([name, value]) => `${name}:${value}\r\n`);
+  let text = `# ${title}\r\n`;
+  for (const name in lines) text += `${name}:${lines[name]}\r\n`;
   // Append the module lines separately. They all have the field name `module`, and `lines` can hold only one value per name.
-  if (section === "modules") text.push(...modules.map((module) => `module:${describeModule(module)}\r\n`));
-  return `# ${title}\r\n${text.join("")}`;
+  if (section === "modules") for (const module of modules) text += `module:${describeModule(module)}\r\n`;
+  return text;
+}
+
+/** Returns a section's default fields, overridden by `parts` in their order. It leaves out what the table's Redis version lacks. */
+function mergeLines(section: string, { isRedis74 }: TableView, parts: readonly (InfoLines | false)[]): InfoLines {
+  const lines = { ...(isRedis74 ? INFO_FIELDS : INFO_FIELDS_70)[section] };
+  for (const part of parts) {
+    if (!part) continue;
+    for (const name in part) if (isRedis74 || !FIELDS_SINCE_72.has(name)) lines[name] = part[name] as string | number;
+  }
+  return lines;
 }
 
 interface InfoCaller {
@@ -133,23 +144,19 @@ export class InfoText {
 
   /** Returns the fields of one INFO section. The section `keyspace` is not supported. */
   lines(section: string, table: TableView): InfoLines {
-    const all = {
-      ...INFO_FIELDS[section],
-      ...this.#lines(section, table),
-      ...(table.isRedis74 && this.#linesSince72(section)),
-      ...this.#sources.extra(section),
-      ...quotaLines(table.limits, section, human),
-      ...(section === "server" && this.#identify(table)),
-      ...(section === "server" && table.isReadOnly && { table_read_only: 1 }),
-      ...(section === "server" && table.standby !== undefined && { table_standby: table.standby }),
-      ...(section === "server" && table.isApproximate && { table_key_count: "approximate" }),
+    const lines = mergeLines(section, table, [
+      this.#lines(section, table),
+      table.isRedis74 && this.#linesSince72(section),
+      this.#sources.extra(section),
+      quotaLines(table.limits, section, human),
+      section === "server" && this.#identify(table),
+      section === "server" && table.isReadOnly && { table_read_only: 1 },
+      section === "server" && table.standby !== undefined && { table_standby: table.standby },
+      section === "server" && table.isApproximate && { table_key_count: "approximate" },
       // The counts of an approximate table are exact only if its slots confirm that, which `write` waits for.
-      ...(section === "stats" && { key_counts_exact: table.isApproximate ? 0 : 1 }),
-      ...(section === "clients" && connectionLines(table, this.#sources.countConnections(table))),
-    };
-    const lines = table.isRedis74
-      ? all
-      : Object.fromEntries(Object.entries(all).filter(([name]) => !FIELDS_SINCE_72.has(name)));
+      section === "stats" && { key_counts_exact: table.isApproximate ? 0 : 1 },
+      section === "clients" && connectionLines(table, this.#sources.countConnections(table)),
+    ]);
     return table.isStandalone ? this.#asStandalone(section, lines, table) : lines;
   }
 

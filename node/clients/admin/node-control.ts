@@ -113,8 +113,7 @@ async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise
   // The integers in the reply form one pair per database: the number of keys, then the number of keys with an expiry.
   // In an approximate table, the number of slots with inexact counts follows.
   const counted = calls.ask(call).then((reply) => {
-    const integers = isErrorReply(reply) ? [] : [...reply.toString("latin1").matchAll(/:(\d+)/g)];
-    const numbers = integers.map(([, text]) => Number(text));
+    const numbers = isErrorReply(reply) ? [] : reply.toString("latin1").split(":").slice(1).map(Number);
     const countsOf = (database: number) => ({
       all: numbers[2 * database] ?? 0,
       expiring: numbers[2 * database + 1] ?? 0,
@@ -122,9 +121,8 @@ async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise
     const databases = Array.from({ length: DATABASE_COUNT }, (_, database) => countsOf(database));
     return { databases, isConfirmedExact: numbers[2 * DATABASE_COUNT] === 0 };
   });
-  const isCounted = new AbortController();
-  const none = () => NO_KEYS;
-  const counts = await Promise.race([counted, delay(clock, KEYS_WAIT_MS, isCounted.signal).then(none, none)]);
-  isCounted.abort();
-  return counts;
+  // A timer instead of `delay`, because aborting that would create an error with a stack trace for every INFO.
+  const late = Promise.withResolvers<TableCounts>();
+  const timer = clock.after(KEYS_WAIT_MS, () => late.resolve(NO_KEYS));
+  return await Promise.race([counted, late.promise]).finally(() => timer.cancel());
 }

@@ -7,6 +7,8 @@ import type { ReplyWriter } from "../../resp/reply.ts";
 import { chooseError, headerNumber, isNilReply, lineEnd } from "../../resp/reply-scan.ts";
 import type { FanOut } from "../table/command.ts";
 
+const LF = 10;
+
 /** How the replies of all leaders are joined. */
 export interface LeaderJoin {
   readonly join: Exclude<Extract<FanOut, { over: "leaders" }>["join"], "keyRange">;
@@ -36,8 +38,10 @@ export function joinLeaders(how: LeaderJoin, replies: readonly Buffer[], into: R
 function joinSums(replies: readonly Buffer[], into: ReplyWriter): void {
   const sums: number[] = [];
   for (const reply of replies) {
-    for (let at = lineEnd(reply, 0), i = 0; at < reply.length; at = lineEnd(reply, at), i++) {
+    for (let at = lineEnd(reply, 0), i = 0; at < reply.length; at++, i++) {
       sums[i] = (sums[i] ?? 0) + headerNumber(reply, at);
+      // INFO joins 32 short lines from every slot. For those, a loop is far cheaper than the native call of `lineEnd`.
+      while (at < reply.length && reply[at] !== LF) at++;
     }
   }
   into.array(sums.length);
