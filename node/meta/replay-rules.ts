@@ -47,6 +47,8 @@ export const REPLAY_RULES = {
   exactFunctionFlush: 6,
   /** RESTORE accepts a payload whose footer names an older RDB version than its type needs. */
   restoreOlderFooters: 8,
+  /** The removal of a range of a sorted set deletes its members in hash order. Only the stored pages and the slot's size differ. */
+  sortedRemovals: 8,
 } as const;
 
 export type ReplayRule = keyof typeof REPLAY_RULES;

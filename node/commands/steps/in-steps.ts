@@ -19,6 +19,8 @@ import { LONG } from "./reply-part.ts";
  * elements or 1 MiB of work.
  */
 const SHORT_PAUSES = 64;
+/** A try that changes more elements than this would be abandoned near its end, if not before. */
+const SHORT_ELEMENTS = 2500;
 
 /**
  * A hook that a write in steps can return. It runs in the transaction that finally commits the write.
@@ -64,6 +66,14 @@ export function finishUnlessLong<Result>(steps: Steps<Result>): Result {
     if (next.done) return next.value;
     if (pausesLeft-- <= 0) throw LONG;
   }
+}
+
+/**
+ * Abandons a try in one go at once if the command is about to change too many elements, so that no work is done twice.
+ * @throws LONG
+ */
+export function expectChanges(elementCount: number): void {
+  if (elementCount > SHORT_ELEMENTS && Number.isFinite(pausesLeft)) throw LONG;
 }
 
 /** The `makeTools` argument of `inSteps` for a command that needs no reusable objects. */

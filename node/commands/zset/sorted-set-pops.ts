@@ -12,7 +12,7 @@ import { readTimeoutMs } from "../blocking/blocking-timeout.ts";
 import { openCollection } from "../elements/open-collection.ts";
 import { endOf, popEvents } from "../events/event-rules.ts";
 import { blockingPopEffects, numberedPopEffects } from "../multi-slot/slot-effects.ts";
-import { inSteps } from "../steps/in-steps.ts";
+import { expectChanges, inSteps } from "../steps/in-steps.ts";
 import { BLOCK, type DataCommand, type DataContext } from "../table/command.ts";
 import { type CommandExtras, defineCommands } from "../table/command-rows.ts";
 import { READ_AND_DELETE } from "../table/key-access.ts";
@@ -64,6 +64,7 @@ function* executePop(context: DataContext, end: End, popped: Zset): Steps {
   }
   if (!openCollection(context, popped)) return;
   const count = Math.min(wanted, popped.count());
+  if (count < popped.count()) expectChanges(count);
   const isPaired = hasCount && reply.protocol === 3;
   reply.array(isPaired ? count : 2 * count);
   if (count > 0) yield* pop(context, popped, { end, count, isPaired });

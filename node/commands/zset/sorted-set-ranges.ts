@@ -21,7 +21,7 @@ import { ERRORS } from "../../resp/error-texts.ts";
 import { isWord, optionWord, parseDouble, readClampedInteger } from "../argument-reader.ts";
 import { openCollection, openToReplace } from "../elements/open-collection.ts";
 import { counted, missesSources, storeEvents, when } from "../events/event-rules.ts";
-import { inSteps } from "../steps/in-steps.ts";
+import { expectChanges, inSteps } from "../steps/in-steps.ts";
 import { beginPart } from "../steps/reply-part.ts";
 import { roomCheckOf } from "../steps/work-memory.ts";
 import type { DataCommand, DataContext } from "../table/command.ts";
@@ -221,6 +221,7 @@ function executeCount(context: DataContext, by: RangeKind): void {
 function* executeRemoveRange(context: DataContext, by: RangeKind, zset: Zset): Steps {
   const range = readPlainRange(context, by, zset);
   if (range === undefined) return;
+  if (range.to - range.from < zset.count()) expectChanges(range.to - range.from);
   yield* zset.removeRange(range.from, range.to, levelOf(context));
   zset.close();
   context.reply.integer(Math.max(0, range.to - range.from));

@@ -13,11 +13,12 @@ import { BufferedCursor } from "../../engine/trees/buffered-cursor.ts";
 import { BufferedTree } from "../../engine/trees/buffered-tree.ts";
 import { LEAF_MAX_BYTES } from "../../engine/trees/page.ts";
 import { TreeAppender } from "../../engine/trees/tree-appender.ts";
+import { forEachAhead } from "../lookahead.ts";
 import { ByteRange } from "./collection.ts";
 import type { HashOrder, IndexedElements } from "./hash-order.ts";
+import { HASH_BYTES, type HashedKeys } from "./hashed-keys.ts";
 import { TreeKey } from "./tree-key.ts";
 
-const HASH_BYTES = 4;
 /** The overhead of a short element in a leaf: one entry in the page's slot array, and two lengths. */
 const ELEMENT_OVERHEAD_BYTES = 8;
 const HASH_LIMIT = 2 ** 32;
@@ -176,6 +177,19 @@ export class HashedTree {
   remove(element: Buffer, start: number, end: number): boolean {
     const key = this.#makeKey(element, start, end);
     return this.#tree.delete(key.buf, 0, key.end);
+  }
+
+  /** Removes the elements in `keys`. It sorts them, so that each leaf and its parents change once. */
+  *removeAll(keys: HashedKeys): Steps {
+    yield* keys.sort();
+    const tree = this.#tree;
+    const lookUp = (index: number) => tree.missAlso(keys.buf, keys.startOf(index), keys.endOf(index));
+    const readsEach = Math.min(1, (1 + tree.sizeBytes / LEAF_MAX_BYTES) / keys.count);
+    let next = 0;
+    yield* forEachAhead({ tx: tree.tx, from: 0, to: keys.count, readsEach, lookUp }, (index) => {
+      if (index === next) next = tree.deleteFrom(keys, index);
+      return keys.endOf(index) - keys.startOf(index);
+    });
   }
 
   /**

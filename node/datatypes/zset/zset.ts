@@ -6,14 +6,15 @@
  * reading and removing. A read sets `element` and `score`, which are valid until the next call.
  */
 
-import { present } from "../../base/assert.ts";
+import { assert, present } from "../../base/assert.ts";
 import { compareRanges } from "../../base/bytes/bytes.ts";
-import type { Steps } from "../../base/steps.ts";
+import { isPauseDueAfterCopy, type Steps } from "../../base/steps.ts";
 import { RECORD_ZSET } from "../../engine/format/record-format.ts";
 import { DESCRIPTOR_BYTES } from "../../engine/trees/tree-pages.ts";
 import { hasReplayRule } from "../../meta/replay-rules.ts";
 import { ByteRange, Collection } from "../collections/collection.ts";
 import { type HashOrder, orderByHash } from "../collections/hash-order.ts";
+import { HashedKeys } from "../collections/hashed-keys.ts";
 import { HashedTree, type ValuedElements } from "../collections/hashed-tree.ts";
 import { forEachAhead } from "../lookahead.ts";
 import { InlineZset } from "./inline.ts";
@@ -28,6 +29,12 @@ import type { ScoredMembers } from "./scored-members.ts";
  */
 const REMOVAL_BYTES = 512;
 const REBUILD_MIN_COUNT = 256;
+/**
+ * From SORTED_MIN_COUNT members on, they are deleted in the order of the member tree.
+ * They are sorted in batches, which end when their keys reach BATCH_BYTES. Both values are part of the replay rule `sortedRemovals`.
+ */
+const SORTED_MIN_COUNT = 256;
+const BATCH_BYTES = 1024 * 1024;
 
 /** A temporary buffer for an encoded score, which the tree copies at once. */
 const scoreBytes = Buffer.alloc(SCORE_BYTES);
@@ -170,8 +177,10 @@ export class Zset extends Collection {
       this.#inline.removeRange(from, to);
       return;
     }
-    const isRebuilt = hasReplayRule(level, "fullPages") && this.#isCheaperToRebuild(to - from);
-    yield* isRebuilt ? this.#keepMembersOutside(from, to) : this.#removeMembers(from, to);
+    const count = to - from;
+    if (hasReplayRule(level, "fullPages") && this.#isCheaperToRebuild(count)) yield* this.#keepMembersOutside(from, to);
+    else if (hasReplayRule(level, "sortedRemovals") && count >= SORTED_MIN_COUNT) yield* this.#removeSorted(from, to);
+    else yield* this.#removeMembers(from, to);
     const { loads } = this.tx;
     if (loads.isPrefetching) yield* loads.prefetchAll([this.#scores], (scores) => scores.readInnerPages(from, to));
     this.#scores.removeRange(from, to);
@@ -194,6 +203,20 @@ export class Zset extends Collection {
       this.#members.remove(buf, start, end);
       return end - start;
     });
+  }
+
+  *#removeSorted(from: number, to: number): Steps {
+    const scores = this.#scores;
+    scores.seek(from);
+    for (let index = from; index < to;) {
+      const keys = new HashedKeys(this.tx.hashKey);
+      for (; index < to && keys.sizeBytes < BATCH_BYTES; index++) {
+        assert(scores.next(), "a range that is removed lies within the sorted set");
+        keys.add(scores.element);
+        if (isPauseDueAfterCopy(scores.element.end - scores.element.start)) yield;
+      }
+      yield* this.#members.removeAll(keys);
+    }
   }
 
   #keepMembersOutside(from: number, to: number): Steps {

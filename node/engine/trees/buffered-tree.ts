@@ -52,7 +52,7 @@ export class BufferedTree extends KeyedTree {
   readonly #buffer = new WriteBuffer(this);
   /** A buffer that was removed from the tree, and whose elements have yet to be merged into the leaves. */
   #detached: DetachedBuffer | undefined;
-  /** Whether the last `get` passed through a write buffer. */
+  /** Whether the last `get` or `delete` passed through a write buffer. */
   #hasMetBuffer = false;
   readonly #view = new View();
 
@@ -102,6 +102,7 @@ export class BufferedTree extends KeyedTree {
   }
 
   override delete(buf: Buffer, start: number, end: number): boolean {
+    this.#hasMetBuffer = false;
     const wasThere = super.delete(buf, start, end);
     if (this.#detached !== undefined) this.#merge(this.#detached);
     this.#detached = undefined;
@@ -141,6 +142,7 @@ export class BufferedTree extends KeyedTree {
       super.deleteIn(page, level);
       return;
     }
+    this.#hasMetBuffer = true;
     const buffer = this.#openBuffer(page);
     if (buffer.hasHash) {
       if (!buffer.readsKey(this.search)) return;
@@ -151,6 +153,12 @@ export class BufferedTree extends KeyedTree {
     const inner = this.#readInner();
     super.deleteIn(inner, 1);
     if (this.deltaCount !== 0 && hasOutgrownLeaves(buffer.page, inner)) this.#detach();
+  }
+
+  protected override mayBeAboveLeaf(): boolean {
+    if (!this.#hasMetBuffer) return false;
+    this.#buffer.find(this.search);
+    return this.#buffer.hasHash;
   }
 
   protected override missBelow(page: View, level: number): boolean {

@@ -6,6 +6,7 @@
  *   tree.create(tx);                         // or: tree.open(tx, view.buf, view.start + payload offset)
  *   tree.put(key…, value…)                   // returns true if the key is new
  *   tree.get(key…, out); tree.delete(key…)
+ *   tree.deleteFrom(sortedKeys, index)       // deletes several keys of one leaf with one descent
  *   tree.count, tree.sizeBytes               // exact, and O(1)
  *   tree.countBelow(key…)                    // the number of smaller keys, which is the key's rank
  *   tree.removeRange(fromRank, toRank)       // deletes whole pages where it can
@@ -21,6 +22,14 @@ import { childCount, childPage, countBefore, findChild } from "./inner-page.ts";
 import { KeySearch } from "./key-search.ts";
 import { elementAt, findElement, findElementFromEnd, isKeyAt, placeBeforeEnd, viewValue } from "./leaf-page.ts";
 import { KEYED } from "./page.ts";
+
+/** Distinct keys in ascending order, which all lie in `buf`. */
+export interface SortedKeys {
+  readonly count: number;
+  readonly buf: Buffer;
+  startOf(index: number): number;
+  endOf(index: number): number;
+}
 
 export class KeyedTree extends ElementTree {
   protected readonly search = new KeySearch();
@@ -46,6 +55,9 @@ export class KeyedTree extends ElementTree {
    */
   #uncounted = 0;
   #uncountedBytes = 0;
+  /** During `deleteFrom`: its keys, and the index of the first one that it has not handled. */
+  #batch: SortedKeys | undefined;
+  #batchIndex = 0;
 
   constructor() {
     super(KEYED);
@@ -129,6 +141,21 @@ export class KeyedTree extends ElementTree {
     if (this.deltaCount === 0) return false;
     this.finish();
     return true;
+  }
+
+  /**
+   * Removes key `index` of `keys`, and some of the following keys that belong to the same leaf. Missing keys are skipped.
+   * Returns the index with which the caller must continue. The resulting pages can differ from those of single deletions.
+   */
+  deleteFrom(keys: SortedKeys, index: number): number {
+    this.#batch = keys;
+    this.#batchIndex = index + 1;
+    try {
+      this.delete(keys.buf, keys.startOf(index), keys.endOf(index));
+    } finally {
+      this.#batch = undefined;
+    }
+    return this.#batchIndex;
   }
 
   /** Returns how many keys sort before `buf[start, end)`. For an existing key, that is its rank. */
@@ -279,7 +306,34 @@ export class KeyedTree extends ElementTree {
       this.absorb(level, index);
       return;
     }
-    const index = findElement(page, this.search);
-    if (isKeyAt(page, index, this.search)) this.removeFromLeaf(this.numberOf(0), page, index, index + 1);
+    this.#deleteInLeaf(page);
+    if (this.#batch !== undefined) this.#deleteFollowing(page, this.#batch);
+  }
+
+  /** During a deletion: whether the search key may be stored on the path above the current leaf. */
+  protected mayBeAboveLeaf(): boolean {
+    return false;
+  }
+
+  /** Removes the search key from its leaf, and adds that change to `deltaCount` and `deltaSize`. */
+  #deleteInLeaf(leaf: View): void {
+    const { search, deltaCount, deltaSize } = this;
+    const index = findElement(leaf, search);
+    if (!isKeyAt(leaf, index, search)) return;
+    this.removeFromLeaf(this.numberOf(0), leaf, index, index + 1);
+    this.deltaCount += deltaCount;
+    this.deltaSize += deltaSize;
+  }
+
+  #deleteFollowing(leaf: View, keys: SortedKeys): void {
+    const { search } = this;
+    const { low, high } = search;
+    for (; this.#batchIndex < keys.count; this.#batchIndex++) {
+      search.begin(keys.buf, keys.startOf(this.#batchIndex), keys.endOf(this.#batchIndex));
+      if (search.prefix >= high || this.mayBeAboveLeaf()) return;
+      search.low = low;
+      search.high = high;
+      this.#deleteInLeaf(leaf);
+    }
   }
 }

@@ -218,6 +218,25 @@ test("a large ZREMRANGEBYRANK gives the same result at feature levels 4 and 5, b
   expect(treeCounts).toEqual([2, 3]);
 });
 
+test("removing a few percent of a sorted set gives the same members at feature levels 7 and 8, with fewer page reads at level 8", () => {
+  const members = Array.from({ length: 9000 }, (_, i): Scored => [nameOf(i), (i * 7919) % 1000]);
+  const [earlier = 0, later = 0] = [7, 8].map((level) => {
+    const runner = makeRunner({ level });
+    runner.call("RESTORE", "k", 0, payloadOf(RDB_TYPE.zset, members));
+    const kept = members.toSorted(byScore);
+    const readPage = vi.spyOn(runner.tx, "readPage");
+    expect(runner.call("ZREMRANGEBYRANK", "k", 5, 404)).toBe(kept.splice(5, 400).length);
+    const readCount = readPage.mock.calls.length;
+    readPage.mockRestore();
+    const popped = kept.splice(-300).reverse();
+    expect(runner.call("ZPOPMAX", "k", 300)).toEqual(popped.flatMap(([name, score]) => [name, textOf(score)]));
+    expectMembers(runner, "k", kept);
+    checkCollections(runner.tx);
+    return readCount;
+  });
+  expect(later).toBeLessThan(earlier / 4);
+});
+
 test("LPOS, LINSERT and LREM on a list of many pages agree with a reference model", async () => {
   const texts = [
     "",

@@ -73,6 +73,20 @@ class Scene {
     if (!wasThere) assert.equal(this.stored.tx.lastChanges.size, 0);
   }
 
+  /** Deletes the keys with `deleteFrom`, and returns the number of calls. */
+  deleteSorted(names: readonly string[]): number {
+    const sorted = [...new Set(names)].sort();
+    const offsets = [0];
+    for (const name of sorted) offsets.push((offsets.at(-1) ?? 0) + name.length);
+    const startOf = (i: number) => offsets[i] as number;
+    const keys = { count: sorted.length, buf: bytesOf(sorted.join("")), startOf, endOf: (i: number) => startOf(i + 1) };
+    let callCount = 0;
+    for (let next = 0; next < keys.count; callCount++) next = this.stored.run((tree) => tree.deleteFrom(keys, next));
+    for (const name of sorted) this.model.delete(name);
+    assert.equal(this.stored.tree.count, this.model.size);
+    return callCount;
+  }
+
   check(random: Prng): void {
     checkTree(this.stored.tx, this.stored.tree);
     const sorted = [...this.model.keys()].sort();
@@ -145,6 +159,33 @@ test("a tree with write buffers behaves like a sorted map as it grows, changes a
     expect(scene.stored.tx.pages.size).toBe(1);
   });
   await fc.assert(property, { numRuns: budget(4) });
+});
+
+test("deleting sorted keys leaf by leaf behaves like a sorted map, also with write buffers and shared hashes", async () => {
+  const settings = fc.record({
+    seed: fc.nat(),
+    hashBits: fc.constantFrom(32, 32, 19, 13),
+    mayBuffer: fc.constantFrom(true, true, false),
+    missEverything: fc.constantFrom(false, false, true),
+  });
+  const property = fc.property(fc.noShrink(settings), ({ seed, ...options }) => {
+    const [scene, random] = [new Scene(options), new Prng(seed)];
+    for (const percent of [3, 30, 90, 100]) {
+      for (let i = 0; i < 1500; i++) stir(scene, random, 0);
+      const absent = range(50, 6000).map((n) => scene.keyOf(n).toString("latin1"));
+      scene.deleteSorted([...absent, ...scene.model.keys().filter(() => random.nextBelow(100) < percent)]);
+      scene.check(random);
+    }
+    expect(scene.stored.tx.pages.size).toBe(1);
+  });
+  await fc.assert(property, { numRuns: budget(5) });
+});
+
+test("deleting sorted keys descends about once for each leaf", () => {
+  const scene = new Scene({ mayBuffer: false });
+  scene.put(range(6000), 10);
+  const pageCount = scene.stored.tx.pages.size;
+  expect(scene.deleteSorted([...scene.model.keys()].slice(0, 1000))).toBeLessThanOrEqual(pageCount);
 });
 
 test("the same writes produce identical pages, whether they are batched or made in separate transactions", () => {

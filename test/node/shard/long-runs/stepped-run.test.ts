@@ -46,6 +46,7 @@ const parse = (line: string) =>
 const FILL: Record<string, () => Parts[]> = {
   zset: () => [["ZADD", ...elements(COUNT, (i) => [(i * 7919) % 1000, `m${i}`])]],
   tall: () => [["ZADD", ...elements(6 * COUNT, (i) => [(i * 7919) % 1000, `m${i}`])]],
+  broad: () => [["ZADD", ...elements(COUNT, (i) => [(i * 7919) % 1000, `m${i}`.padEnd(520, "x")])]],
   wide: () => [["RPUSH", ...elements(COUNT, (i) => [`${i}`.padEnd(300, "x")])]],
   set: () => [["SADD", ...elements(COUNT, (i) => [`m${2 * i}`])]],
   hash: () => [["HSET", ...elements(COUNT, (i) => [`f${i}`, i]), "wide", longText(20_000)]],
@@ -167,6 +168,7 @@ describe.each([
   "ZRANGESTORE A:old A:zset 0 -1 REV",
   "ZREMRANGEBYSCORE A:tall 1 990",
   "ZPOPMAX A:zset 5000",
+  "ZPOPMIN A:broad 2600",
   "SUNIONSTORE A:new A:set A:old",
   "SDIFF A:set A:old",
   "SINTERCARD 2 A:set B:set",
@@ -244,6 +246,7 @@ describe("the replay of a long command", () => {
     "RESTORE A:new 0 A:text",
     "SORT A:set ALPHA STORE A:old",
     "ZREMRANGEBYRANK A:tall 1 -2",
+    "ZREMRANGEBYRANK A:broad 7 2600",
     "BITOP NOT A:new A:text",
     "SPOP A:set 4000",
     "SPOP A:set 9000",
