@@ -53,6 +53,8 @@ const UNWRITABLE = "MISCONF this node's database is damaged and accepts no write
 const GIB = 1024 * 1024 * 1024;
 /** Recovery reads at most about this much log. */
 const DEFAULT_PINNED_LOG_BYTES = GIB / 2;
+const STUB_MISMATCH =
+  "a stub differed from the database, so the slot reads before every write until a restart: run `pika verify`, and report this bug";
 
 export interface DataPlaneOptions {
   /** The data directory and its parts, see engine/data-directory.ts. */
@@ -184,6 +186,7 @@ export class DataPlane implements Service {
       isServed: (space) => this.executors.isServed(space.table as TableId, space.slot),
       isHeldUp: (space) => this.executors.find(space.table as TableId, space.slot)?.isHeldUp === true,
       needsOldValues: (space) => this.executors.needsOldValues(space.table as TableId, space.slot),
+      onStubMismatch: ({ table, slot }) => deps.logger.error({ table, slot }, STUB_MISMATCH),
     });
   }
 

@@ -68,6 +68,8 @@ import {
   type StoreRange,
   type StoreSnapshot,
 } from "./store/store.ts";
+import { StubCheck } from "./stubs/stub-check.ts";
+import type { Stubs } from "./stubs/stubs.ts";
 import { Loads } from "./transactions/loads.ts";
 import { OverlayTransaction } from "./transactions/overlay-transaction.ts";
 import { SideTransactions } from "./transactions/side-transactions.ts";
@@ -108,6 +110,8 @@ export interface EngineDeps {
   readonly isHeldUp?: (space: SlotSpace) => boolean;
   /** Whether writes to an approximate slot must read the records that they replace, for keyspace events. */
   readonly needsOldValues?: (space: SlotSpace) => boolean;
+  /** Called after a stub has differed from the database, and the slot has lost its stubs. */
+  readonly onStubMismatch?: (space: SlotSpace) => void;
 }
 
 export interface EngineStats {
@@ -152,6 +156,8 @@ export class Engine {
   readonly indexBuilder: IndexBuilder;
   readonly indexMerger: IndexMerger;
   readonly warmIntake: WarmIntake;
+  readonly stubs: Stubs;
+  readonly stubCheck: StubCheck;
   readonly #store: Store;
   readonly #onDamage: (error: unknown) => void;
   readonly #cache: RecordCache;
@@ -197,9 +203,16 @@ export class Engine {
         throw error;
       },
     };
-    this.#transaction = new OverlayTransaction({ cache, reads, changes });
-    this.#sides = new SideTransactions({ cache, reads, changes });
-    this.#lastingDeps = { cache, reads, changes, isLasting: true };
+    this.stubs = cache.stubs;
+    this.stubCheck = new StubCheck({
+      stubs: cache.stubs,
+      fetch: async (space, key) => (await reads.fetchPages(space, [key], "check"))[0],
+      onMismatch: deps.onStubMismatch,
+    });
+    const transactionDeps = { cache, reads, changes, stubCheck: this.stubCheck };
+    this.#transaction = new OverlayTransaction(transactionDeps);
+    this.#sides = new SideTransactions(transactionDeps);
+    this.#lastingDeps = { ...transactionDeps, isLasting: true };
     this.flusher = new Flusher(options, {
       memory: deps.memory,
       store,
@@ -365,6 +378,7 @@ export class Engine {
     const space = this.#spaces.get(name);
     if (space === undefined) return;
     space.isDropped = true;
+    space.dropStubs();
     this.#closed.set(name, space);
     this.#spaces.delete(name);
     this.#byGeneration.delete(space.generation | 0);

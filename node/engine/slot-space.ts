@@ -22,6 +22,7 @@ import { MAX_TERM_ENDS, type SlotRecord } from "./format/slot-record.ts";
 import { builtShare } from "./ordered/build-position.ts";
 import type { FrozenIndex, SlotIndex } from "./ordered/slot-index.ts";
 import type { ExpiryGaps } from "./reads/expiry-gaps.ts";
+import type { SlotStubs } from "./stubs/slot-stubs.ts";
 import type { TreeId } from "./transaction.ts";
 import type { UnconfirmedWrites } from "./transactions/unconfirmed-writes.ts";
 
@@ -95,6 +96,8 @@ export class SlotSpace {
   databases: DatabaseMap | undefined;
   /** Set if the slot's counts are approximate. It is replaced whenever the slot is emptied or rolled back. */
   approximation: Approximation | undefined;
+  /** The stubs of uncached records, while the slot's table wants them (stubs/stubs.ts). */
+  stubs: SlotStubs | undefined = undefined;
   /** Set while this replica leads its slot in a synchronous table. */
   unconfirmed: UnconfirmedWrites | undefined = undefined;
   nextTreeId: number;
@@ -297,6 +300,7 @@ export class SlotSpace {
 
   /** Resets the slot's state after it was given a new, empty generation. */
   startEmpty(): void {
+    this.dropStubs();
     this.keyCount = 0;
     this.expiringCount = 0;
     this.databases = undefined;
@@ -321,6 +325,7 @@ export class SlotSpace {
   /** Resets the slot's state to the stored slot record. The caller must drop the dirty cache entries. */
   restoreFlushed(): void {
     const { flushed } = this;
+    this.dropStubs();
     this.generation = flushed.generation;
     this.appliedIndex = flushed.applied.index;
     this.appliedTerm = flushed.applied.term;
@@ -348,6 +353,11 @@ export class SlotSpace {
     this.droppedGenerations = [];
     this.remappedIndex = 0;
     this.settleCount = Math.max(this.#settledBefore, this.settleCount) + 1;
+  }
+
+  dropStubs(): void {
+    this.stubs?.free();
+    this.stubs = undefined;
   }
 
   /** The list that holds a dirty entry with these flags. */

@@ -21,11 +21,13 @@ import type { RecordType } from "./format/record-format.ts";
  * How much of a stored record a lookup needs.
  * - `value`: all of it.
  * - `header`: an inline record may be cut after its header. The body of a long record is then not read.
- * - `replacement`: the same, but the record will be written. Its body is read, so that unchanged bytes need not be stored again.
+ * - `replacement`: the same, but the record will be written. Unless it has a stub, its body is read, so that unchanged bytes need
+ *   not be stored again.
+ * - `cached`: like `replacement`, but the lookup is meant to bring the record into the cache, so a stub does not answer it.
  * - `nothing`: the record will be replaced whatever it holds. An approximate slot may report an uncached record as absent, and
  *   the caller must then write the key. Otherwise this is like `replacement`.
  */
-export type RecordNeed = "value" | "header" | "replacement" | "nothing";
+export type RecordNeed = "value" | "header" | "replacement" | "cached" | "nothing";
 
 /** A window onto bytes that belong to the cache, the overlay or a read buffer. */
 export class View {

@@ -1,8 +1,8 @@
 /** How much memory RocksDB's indexes and filters may take, and which memory limit a larger database needs. Pure. */
 
+import { findLeastLimit } from "../base/process/memory-limit.ts";
 import { type MemoryBudget, memoryBudget } from "./memory.ts";
 
-const LEAST_ADVICE_BYTES = 256 * 1024 * 1024;
 /** `recommendMemory` leaves room for the database to grow by this factor. */
 const GROWTH_FACTOR = 2;
 
@@ -36,14 +36,11 @@ export function cacheBytesBeside(budget: MemoryBudget, indexBytes: number): numb
 
 /**
  * Returns the recommended memory limit for a node whose indexes take `indexBytes`.
- * It is rounded up to 256Mi, 384Mi, 512Mi, 768Mi and so on, so that the Kubernetes condition that quotes it rarely changes.
  * @param chosenCacheBytes The option `cacheBytes`, or 0 if it is not set.
  */
 export function recommendMemory(indexBytes: number, chosenCacheBytes: number, ioThreads: number): number {
-  const hasRoom = (limitBytes: number): boolean =>
-    indexLimitBytes(memoryBudget(limitBytes, chosenCacheBytes, ioThreads)) >= GROWTH_FACTOR * indexBytes;
-  for (let powerBytes = LEAST_ADVICE_BYTES; ; powerBytes *= 2) {
-    const limitBytes = [powerBytes, 1.5 * powerBytes].find(hasRoom);
-    if (limitBytes !== undefined) return limitBytes;
-  }
+  return findLeastLimit(
+    (limitBytes) =>
+      indexLimitBytes(memoryBudget(limitBytes, chosenCacheBytes, ioThreads)) >= GROWTH_FACTOR * indexBytes,
+  );
 }

@@ -10,6 +10,7 @@
  * 3. The cache grows back after a request, but leaves the requested amount free for a few seconds.
  * 4. Garbage collections that are not expected to help are at least `COLLECT_EVERY_MS` apart,
  *    so that other clients are served in between.
+ * 5. Stubs are freed last: for a request that would otherwise be refused, or if more than the slack is missing.
  */
 
 import type { Clock } from "../base/clock.ts";
@@ -23,7 +24,10 @@ export interface MemoryAccountDeps {
   readonly processBytes: () => number;
   /** Frees all garbage before it returns. */
   readonly collect: () => void;
-  readonly cache: Pick<ElasticCache, "sizeBytes" | "evictableBytes" | "keptBytes" | "allow" | "shrinkTo">;
+  readonly cache: Pick<
+    ElasticCache,
+    "sizeBytes" | "evictableBytes" | "keptBytes" | "stubBytes" | "allow" | "shrinkTo" | "freeStubs"
+  >;
   readonly clock: Clock;
 }
 
@@ -96,11 +100,14 @@ export class MemoryAccount {
   tryMakeRoom(sizeBytes: number): boolean {
     if (sizeBytes > this.#limits.bufferBytes) return false;
     let freeBytes = this.#measureFree();
-    const mayHelp = this.#mayFree(sizeBytes) && sizeBytes <= Math.min(this.#reachableBytes, this.capacityBytes);
+    const mayFree = this.#mayFree(sizeBytes) || this.#deps.cache.stubBytes > 0;
+    const mayHelp = mayFree && sizeBytes <= Math.min(this.#reachableBytes, this.capacityBytes);
     const isCollected = sizeBytes > freeBytes && (mayHelp || this.#isCollectionDue);
     if (isCollected) freeBytes = this.#collect();
     if (sizeBytes > this.capacityBytes) return false;
     if (isCollected) freeBytes = this.#shrinkCache(sizeBytes <= this.#reachableBytes ? sizeBytes : 0, freeBytes);
+    if (isCollected && sizeBytes - freeBytes <= this.#deps.cache.stubBytes)
+      freeBytes = this.#freeStubs(sizeBytes, freeBytes);
     this.#noteRequest(sizeBytes);
     this.#allowCache(freeBytes);
     return sizeBytes <= freeBytes;
@@ -111,7 +118,7 @@ export class MemoryAccount {
     const wantedBytes = Math.min(sizeBytes, this.#limits.bufferBytes);
     let freeBytes = this.#measureFree();
     if (wantedBytes > freeBytes && (this.#mayFree(wantedBytes) || this.#isCollectionDue))
-      freeBytes = this.#shrinkCache(wantedBytes, this.#collect());
+      freeBytes = this.#freeStubs(wantedBytes - this.#slackBytes, this.#shrinkCache(wantedBytes, this.#collect()));
     this.#noteRequest(wantedBytes);
     this.#allowCache(freeBytes);
   }
@@ -121,8 +128,11 @@ export class MemoryAccount {
    * Call this several times a second.
    */
   balance(): void {
-    const freeBytes = this.#measureFree();
-    this.#allowCache(freeBytes < 0 && this.#mayFree(0) ? this.#shrinkCache(0, this.#collect()) : freeBytes);
+    let freeBytes = this.#measureFree();
+    const needsStubs = freeBytes < -this.#slackBytes && this.#deps.cache.stubBytes > 0 && this.#isCollectionDue;
+    if (needsStubs || (freeBytes < 0 && this.#mayFree(0)))
+      freeBytes = this.#freeStubs(-this.#slackBytes, this.#shrinkCache(0, this.#collect()));
+    this.#allowCache(freeBytes);
   }
 
   #measureFree(): number {
@@ -165,6 +175,14 @@ export class MemoryAccount {
     // That command is about to end or restart, so shrink again afterwards.
     if (cache.sizeBytes > targetBytes && cache.evictableBytes > 0) clock.after(0, () => cache.shrinkTo(targetBytes));
     return cache.sizeBytes < beforeBytes ? this.#collect() : freeBytes;
+  }
+
+  /** Frees stubs until `wantedBytes` are free, and returns the free bytes. `freeBytes` must be measured after a collection. */
+  #freeStubs(wantedBytes: number, freeBytes: number): number {
+    const { cache } = this.#deps;
+    if (wantedBytes <= freeBytes || cache.stubBytes === 0) return freeBytes;
+    cache.freeStubs(wantedBytes - freeBytes + WORTHWHILE_SHARE * this.#slackBytes);
+    return this.#collect();
   }
 
   #collect(): number {

@@ -15,6 +15,7 @@ import type { DataPlane } from "../data-plane.ts";
 import type { DataDirectory } from "../engine/data-directory.ts";
 import { RocksStore } from "../engine/rocksdb/rocksdb-store.ts";
 import { fitMemtable } from "../engine/rocksdb/tuning.ts";
+import { spareBytesForStubs } from "../engine/stubs/stub-limit.ts";
 import type { BufferSweeper } from "../limits/buffer-sweeper.ts";
 import { DiskUse } from "../limits/disk-use.ts";
 import { indexLimitBytes } from "../limits/index-limit.ts";
@@ -135,8 +136,9 @@ export class NodeStorage {
   services(plane: DataPlane): readonly Service[] {
     const { directory, clock, log } = this.#deps;
     const { store } = this;
-    const { memory, ioThreads } = this.#options.limits;
+    const { memory, memoryLimit, ioThreads } = this.#options.limits;
     this.#plane = plane;
+    plane.engine.elasticCache.setSpare(spareBytesForStubs(memoryLimit, memory.cacheBytes));
     const budget = { memory, ioThreads, chosenCacheBytes: this.#options.cacheBytes };
     this.#indexes = new IndexMemory(budget, {
       clock,

@@ -32,7 +32,8 @@ async function buildBacklog(table: Partial<TableSpec>) {
   const names = cluster.nodes.map(({ name }) => name);
   const writeBatch = async (redis: Redis, first: number, value: Buffer) => {
     const keys = Array.from({ length: BATCH_KEYS }, (_, i) => `key:${((first + i) * STRIDE) % KEY_COUNT}`);
-    await Promise.all(keys.map((key) => redis.set(key, value)));
+    // Unlike SET, GETSET reads the old value even if the node has stubs.
+    await Promise.all(keys.map((key) => redis.getset(key, value)));
   };
   await cluster.at("node-0", async (redis) => {
     for (let first = 0; first < KEY_COUNT; first += BATCH_KEYS)

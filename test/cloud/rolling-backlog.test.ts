@@ -58,7 +58,8 @@ test("a rolling update restarts a leader only when its follower has nearly appli
   await volume.dropPageCache();
   await volume.limit({ iops: IOPS, megabytesPerSecond: 125, latencyMs: 0.7 });
   const writer = cluster.client(0);
-  await Promise.all(keysOf(tag).map((key) => writer.set(key, "new")));
+  // Unlike SET, GETSET reads the old value even if the node has stubs.
+  await Promise.all(keysOf(tag).map((key) => writer.getset(key, "new")));
   await waitFor(async () => (await cluster.ask()).findings?.some(({ reason }) => reason === "ReplayBacklog"));
 
   const firstEntries = await readBacklog();

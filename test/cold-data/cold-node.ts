@@ -113,6 +113,13 @@ export class ColdNode {
    * Returns the follower's disk statistics, and the hash of its `keys` as `hashData` computes it.
    */
   async replay(keys: readonly Buffer[] = []): Promise<DiskUse & { readonly dataHash: string }> {
+    const { disk, plane, catchUp } = await this.follow();
+    await catchUp();
+    return { ...disk.takeUse(), dataHash: await disk.run(hashData(plane, disk, keys)) };
+  }
+
+  /** Starts a follower with a cold cache. `catchUp` replays on it the log entries that this node has written meanwhile. */
+  async follow(): Promise<{ readonly disk: RemoteDisk; readonly plane: DataPlane; catchUp(): Promise<void> }> {
     const disk = await ColdNode.#copyDisk(this.#shape);
     const plane = createDataPlane(
       disk,
@@ -122,15 +129,17 @@ export class ColdNode {
     await disk.run(plane.start());
     onTestFinished(() => disk.run(plane.stop()));
     disk.takeUse();
-    for (const source of this.node.plane.replicas.all()) {
-      const target = present(plane.replicas.find(source.table, source.slot), "the follower's replica");
-      const bodies = await this.disk.run(readEntries(source, target.last.index + 1, Infinity));
-      target.becomeFollower(source.term);
-      target.appendFromLeader(present(bodies, "the leader's entries"));
-      plane.executors.endTurn();
-      await disk.runUntil(() => target.applied.index === target.last.index);
-    }
-    return { ...disk.takeUse(), dataHash: await disk.run(hashData(plane, disk, keys)) };
+    const catchUp = async () => {
+      for (const source of this.node.plane.replicas.all()) {
+        const target = present(plane.replicas.find(source.table, source.slot), "the follower's replica");
+        const bodies = await this.disk.run(readEntries(source, target.last.index + 1, Infinity));
+        target.becomeFollower(source.term);
+        target.appendFromLeader(present(bodies, "the leader's entries"));
+        plane.executors.endTurn();
+        await disk.runUntil(() => target.applied.index === target.last.index);
+      }
+    };
+    return { disk, plane, catchUp };
   }
 
   async #stop(): Promise<void> {

@@ -44,6 +44,8 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "sim-warming": seeded("sim STORY=warming", 52),
   "sim-approximate": seeded("sim STORY=approximate", 24),
   "sim-named": seeded("sim PART=named", 10),
+  "sim-stubs": seeded("sim STORY=stubs", 60),
+  "sim-stub-mutants": () => ["sim", "PART=stub-mutants"],
   "sim-mutants": () => ["sim-mutants"],
   "sim-standby": seeded("sim PART=standby", 2000),
   "sim-standby-mutants": () => ["sim", "PART=standby-mutants"],

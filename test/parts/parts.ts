@@ -110,6 +110,7 @@ const SIM: Readonly<Record<string, Part>> = {
   ladder: script("sim/cluster/run.ts ladder", "consistent tables, from no faults to all at once: SEEDS=6"),
   large: script("sim/cluster/large/run.ts", 'a cluster in three zones: NODES=100 CONSISTENT=1 STEPS="steady restart"'),
   standby: script("sim/standby/run.ts", "a standby's replicator under faults: SEEDS=1000 FIRST=1"),
+  "stub-mutants": script("sim/stubs/find-mutants.ts", "planted bugs in the engine's stubs: MUTANT=name"),
   "standby-mutants": script("sim/standby/find-mutants.ts", "planted bugs in a standby's code: MUTANT=name"),
 };
 
@@ -123,7 +124,7 @@ const BENCH: Readonly<Record<string, Part>> = {
   shapes: script("bench/shapes/run.ts", 'ordinary data beyond memory, beside Kvrocks: ARGS="--shapes feeds,pages"'),
   expiry: script("bench/shapes/expiry.ts", 'sessions that expire on gp3, beside Kvrocks: ARGS="--minutes 10"'),
   "expiry-cpu": script("bench/shapes/expiry-cpu.ts", 'the CPU for a key that expires: ARGS="--cases cold"'),
-  overwrites: script("bench/shapes/overwrites.ts", 'SETEX with approximate counts on gp3: ARGS="--keys 1000000"'),
+  overwrites: script("bench/shapes/overwrites.ts", 'SETEX on gp3, also after a restart: ARGS="--keys 1000000"'),
   "shape-copies": script("bench/shapes/copies.ts", 'moves and base copies of those shapes: ARGS="--against COMMIT"'),
   ordered: script("bench/ordered/run.ts", 'ordered keys: ARGS="prefix --keys 1000000"'),
   "pattern-delete": script("bench/ordered/pattern-delete.ts", 'PKPATTERNMATCHDEL beside SCAN: ARGS="--keys 100000"'),

@@ -22,3 +22,9 @@ test(`the replicas of an approximate table agree, and their counts become exact 
   const results = await Array.fromAsync(runJob({ first, count: budget(1), story: "approximate" }));
   expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
 });
+
+test(`every stub that a node uses equals its database (seeds from ${first})`, { timeout: hangLimitMs() }, async () => {
+  // Five consecutive seeds have all troubles.
+  const results = await Array.fromAsync(runJob({ first, count: budget(5), story: "stubs" }));
+  expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
+});

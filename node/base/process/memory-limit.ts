@@ -53,3 +53,11 @@ export function shareMemory(totalBytes: number, nodeCount: number): number {
   const spareBytes = totalBytes - (nodeCount + 1) * ordinaryBytes;
   return Math.floor(Math.max(totalBytes / (nodeCount + 1), ordinaryBytes + spareBytes / 2));
 }
+
+/** Returns the first of 256Mi, 384Mi, 512Mi, 768Mi and so on that has room, so that a condition that quotes it rarely changes. */
+export function findLeastLimit(hasRoom: (limitBytes: number) => boolean): number {
+  for (let powerBytes = 256 * MIB; ; powerBytes *= 2) {
+    const limitBytes = [powerBytes, 1.5 * powerBytes].find(hasRoom);
+    if (limitBytes !== undefined) return limitBytes;
+  }
+}

@@ -17,7 +17,7 @@ import { typeName } from "./type-name.ts";
 
 const record = new LiveRecord("header");
 /** TOUCH brings its keys into the cache. */
-const touched = new LiveRecord("replacement");
+const touched = new LiveRecord("cached");
 /**
  * RANDOMKEY reads this many live keys after a random hash, and picks one. That is few enough to read at once.
  * Taking just the first key would favour keys that follow a wide gap between hashes.
@@ -115,7 +115,7 @@ export const keyCommands: readonly DataCommand[] = [
       keys: allKeys(INSPECT),
       execute: (context) => countExisting(context, touched),
       ...SUM_OF_KEYS,
-      need: "replacement",
+      need: "cached",
       docs: "3.2.1 | O(N) for N keys | Counts the keys that exist and marks them as used.",
     },
     {

@@ -9,6 +9,7 @@
  * - Records that were read only once are evicted first (probation.ts). Other entries get a second chance (CLOCK).
  * - `shrink` may be called during a command. It neither evicts nor moves entries in the chunks that the command has accessed.
  * - A dirty entry of a live slot is never evicted. An entry whose generation belongs to no slot is garbage, even if it is dirty.
+ * - An entry leaves the cache only through `drop`, which updates its pin and its stub.
  * - Keys and values are copied in, so the cache never refers to a caller's memory.
  */
 
@@ -20,6 +21,7 @@ import { LONG_RECORD_BYTES } from "../long-records/head.ts";
 import type { StoredValue } from "../long-records/point-reads.ts";
 import { Pins } from "../pins/pins.ts";
 import type { FrozenSet, SlotSpace } from "../slot-space.ts";
+import { Stubs } from "../stubs/stubs.ts";
 import type { TreeId, View } from "../transaction.ts";
 import type { OverlayEntry } from "../transactions/overlay-entry.ts";
 import { ByteIndex } from "./byte-index.ts";
@@ -96,6 +98,7 @@ export class RecordCache {
     ({ space, pageFlag, hash, key }) =>
       this.index.findLoaded({ generation: space.generation, pageFlag, hash, key }) !== 0,
   );
+  readonly stubs: Stubs;
   evictionCount = 0;
   /** The cache's current size limit. elastic-cache.ts adjusts it to the memory that is available. */
   limitBytes: number;
@@ -123,6 +126,7 @@ export class RecordCache {
     this.slab = deps.slab;
     this.dirty = deps.dirty;
     this.#spaces = deps.spaces;
+    this.stubs = new Stubs(deps.spaces);
     this.index = new ByteIndex(deps.slab);
     this.readers = new PageReaders(deps.slab);
     this.limitBytes = options.cacheBytes;
@@ -413,6 +417,7 @@ export class RecordCache {
     if (flags & LONG_FLAGS) noteFlushed(this.slab, ref);
     if (flags & FLAG_ABSENT) {
       if (space.isComplete) this.drop(ref);
+      else this.stubs.noteDeparture(this.slab, ref);
     } else if (isDropped) {
       space.sizeBytes -= this.sizeOf(ref);
       space.deadBytes?.noteCollected(this.#treeOf(ref), this.sizeOf(ref));
@@ -450,6 +455,7 @@ export class RecordCache {
   /** Frees an entry. */
   drop(ref: Ref): void {
     if (this.pins.count > 0) this.pins.beforeDrop(this.slab, ref);
+    this.stubs.noteDeparture(this.slab, ref);
     this.index.remove(ref);
     this.slab.free(ref);
   }

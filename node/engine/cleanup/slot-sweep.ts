@@ -21,11 +21,9 @@ import {
   type Generation,
   KEYSPACES,
   keyspacesRange,
-  recordKeyHash,
   recordKeyOffset,
-  recordKeyspace,
+  saltedHashOf,
 } from "../format/key-codec.ts";
-import { saltOf } from "../format/keyspace-salt.ts";
 import { endsWithLastField, isRecordExpired, recordDueMs } from "../format/record-format.ts";
 import { wholeRecordBytes } from "../long-records/head.ts";
 import type { SlotSpace } from "../slot-space.ts";
@@ -323,8 +321,4 @@ function firstPhase(space: SlotSpace, sweptUpToMs: number): Phase {
   const expireAtMs = Math.max(Math.min(space.nextExpiryMs, space.searchedExpiryMs), sweptUpToMs + 1);
   const missingCount = Math.max(1, Math.ceil(sizeBytes / POINT_READ.sizeBytes + keyCount / POINT_READ.records));
   return { kind: "counting", gte: expiryKey(generation, { expireAtMs, hash: 0 }, NO_KEY), missingCount };
-}
-
-function saltedHashOf(key: Buffer): number {
-  return (recordKeyHash(key) ^ saltOf(recordKeyspace(key))) >>> 0;
 }

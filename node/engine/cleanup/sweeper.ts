@@ -2,6 +2,7 @@
  * Decides which slots are swept (slot-sweep.ts), and runs the sweeps within their budget (docs/decisions/0097-sweeps.md).
  * - An approximate slot is swept while it has due records, wrong counts, or no filter of its guarded records.
  * - An exact slot is swept only if its expiry is more than BEHIND_MS late, and its due records would cost more to read one by one.
+ * - The sweep that makes stubs (stubs/stub-sweep.ts) is urgent, and takes turns with all others together.
  *
  * Invariants
  * 1. A table starts one urgent sweep and one other sweep at a time, and the running sweeps take turns.
@@ -14,6 +15,7 @@ import { BackgroundRounds, DAMAGE_PAUSE_MS } from "../background-rounds.ts";
 import { mayRecount } from "../counts/recount.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import { isStoreDamage } from "../store/store.ts";
+import { StubSweep } from "../stubs/stub-sweep.ts";
 import { ExpiryLag } from "./expiry-lag.ts";
 import { SlotSweep, type SweepDeps, type SweepOutcome } from "./slot-sweep.ts";
 import { chooseReadAhead, SweepBudget } from "./sweep-budget.ts";
@@ -37,27 +39,42 @@ interface Swept {
 }
 
 export class Sweeper extends BackgroundRounds<SweepDeps> {
-  /** The records that sweeps have read since the start. */
+  /** The records that slot sweeps, and those that the stubs' sweep, have read since the start. */
   readCount = 0;
+  stubReadCount = 0;
   readonly lag: ExpiryLag;
   readonly #budget = new SweepBudget(POLL_MS);
   readonly #credit = new SweepCredit();
   readonly #swept = new WeakMap<SlotSpace, Swept>();
   /** The first sweep has the next step. */
   readonly #running: SlotSweep[] = [];
+  readonly #stubSweep: StubSweep;
   #nextChoiceMs = 0;
 
   constructor(deps: SweepDeps) {
     super(deps, "expiry", POLL_MS);
     this.lag = new ExpiryLag(deps.clock, (space) => Math.min(space.nextExpiryMs, space.searchedExpiryMs));
+    this.#stubSweep = new StubSweep(deps, this.pace);
   }
 
   override async stop(): Promise<void> {
     await super.stop();
-    await Promise.allSettled(this.#running.splice(0).map((sweep) => sweep.close()));
+    await Promise.allSettled([this.#stubSweep, ...this.#running.splice(0)].map((sweep) => sweep.close()));
   }
 
-  protected async turn(): Promise<boolean> {
+  protected turn(): Promise<boolean> {
+    const { cache, clock, spaces } = this.deps;
+    if (cache.stubs.update(clock, spaces)) this.#stubSweep.choose();
+    return this.#stubSweep.isRunning ? this.#stepBoth() : this.#stepSlotSweep();
+  }
+
+  async #stepBoth(): Promise<boolean> {
+    this.stubReadCount += await this.#stubSweep.step();
+    await this.#stepSlotSweep();
+    return true;
+  }
+
+  async #stepSlotSweep(): Promise<boolean> {
     const startMs = this.deps.clock.monotonicMs();
     if (startMs >= this.#nextChoiceMs) this.#choose(startMs);
     const hasRoom = this.#budget.hasRoom(startMs);

@@ -11,6 +11,7 @@ import { type BufferRange, copyRange, readU32, readU64, writeU32, writeU64 } fro
 import type { Keyspace } from "../../meta/tables/databases.ts";
 import type { StoreRange } from "../store/store.ts";
 import type { PageNumber, TreeId } from "../transaction.ts";
+import { saltOf } from "./keyspace-salt.ts";
 
 /** The local key prefix of one lifetime of a replica's data. Generations start at 1, and a node never reuses one. */
 export type Generation = number;
@@ -215,6 +216,11 @@ export function recordKeyspace(key: Buffer): Keyspace {
 /** The hash in a record's key. */
 export function recordKeyHash(key: Buffer, start = 0): number {
   return readU32(key, recordKeyOffset(key, start) - 4);
+}
+
+/** The hash in a record's key, with the salt of its key space. */
+export function saltedHashOf(key: Buffer): number {
+  return (recordKeyHash(key) ^ saltOf(recordKeyspace(key))) >>> 0;
 }
 
 /** All records of a key space whose hash is at least `fromHash`. */

@@ -61,6 +61,7 @@ export class PinSet {
       const isCached = cache.index.find(generation, hash, key.buf, key.start, key.end) !== 0;
       if (!isCached && !cache.mayBeStored(space, hash)) continue;
       if (need === "nothing" && this.#reads.maySkip(space, database, hash)) continue;
+      if (!isCached && cache.stubs.find({ space, key, need }, hash) !== undefined) continue;
       const databaseKey = recordKey({ generation, keyspace }, plainHash, key);
       const entry = missedRecord(space, { hash, databaseKey, need });
       const pin = cache.pins.take(entry, needsValue);

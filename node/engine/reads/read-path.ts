@@ -30,6 +30,7 @@ import { PieceLoader } from "../ordered/piece-loader.ts";
 import { RecentHeads } from "../pins/recent-heads.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import { isStoreDamage, type RangeRead, type RangeSlice, type Store, type StoreIterator } from "../store/store.ts";
+import { isStubEnough } from "../stubs/stubs.ts";
 import type { RecordNeed } from "../transaction.ts";
 import type { MeasureSystem } from "./device-times.ts";
 import { type LoadedRange, LoadedRanges, type ScanStart } from "./loaded-range.ts";
@@ -69,6 +70,8 @@ export interface MissedEntry {
   readonly isHeadEnough?: boolean;
   /** Whether the record is read only because a write replaces it, which an approximate slot would not do. */
   readonly isOverwrite?: boolean;
+  /** Whether a stub of the record would have answered the lookup. */
+  readonly isStubEnough?: boolean;
 }
 
 /** A record that a command will look up. */
@@ -257,9 +260,9 @@ export class ReadPath {
 
   /** Reads a record synchronously. Returns undefined if it has read only a head, which is then in the record's pin. */
   readRecordSync(entry: MissedEntry, kind: WorkKind): StoredValue | undefined {
-    const { space, databaseKey } = entry;
+    const { space, databaseKey, isStubEnough = false } = entry;
     const stored = this.readSync(
-      { space, databaseKey, isHeadEnough: entry.isHeadEnough === true && this.#cache.pins.hasRoom },
+      { space, databaseKey, isStubEnough, isHeadEnough: entry.isHeadEnough === true && this.#cache.pins.hasRoom },
       kind,
     );
     if (entry.isOverwrite) this.readers.of(kind, entry.space.table).overwriteCount++;
@@ -270,9 +273,10 @@ export class ReadPath {
 
   /** Reads one value synchronously. Any failure other than damage stops the node. */
   readSync(
-    { space, databaseKey: key, isHeadEnough = false }: Pick<MissedEntry, "space" | "databaseKey" | "isHeadEnough">,
+    entry: Pick<MissedEntry, "space" | "databaseKey" | "isHeadEnough" | "isStubEnough">,
     kind: WorkKind,
   ): StoredValue {
+    const { space, databaseKey: key, isHeadEnough = false } = entry;
     const startMs = this.#clock.monotonicMs();
     let stored: StoredValue;
     try {
@@ -291,12 +295,13 @@ export class ReadPath {
     reader.readCount++;
     this.#scheduler.noteBlocking(reader, startMs, stored.value?.length ?? 0);
     this.syncReadCount++;
+    this.#cache.stubs.noteRead(space, stored, entry.isStubEnough === true);
     return withTrustedHead(space, stored);
   }
 
   /**
    * Starts loading a record on the thread pool before a command needs it, and returns true.
-   * Returns false if the record is cached or known to be absent, if reads are fast, or if the table has too many reads pending.
+   * Returns false if the lookup will need no read, if reads are fast, or if the table has too many reads pending.
    */
   readAhead({ space, database, key, need }: WantedRecord, kind: WorkKind): boolean {
     if (space.isComplete || !shouldOverlap(this.mode)) return false;
@@ -308,6 +313,7 @@ export class ReadPath {
     if (this.#cache.index.find(generation, hash, buf, start, end) !== 0 || !this.#cache.mayBeStored(space, hash))
       return false;
     if (need === "nothing" && this.maySkip(space, database, hash)) return false;
+    if (this.#cache.stubs.find({ space, key, need }, hash) !== undefined) return false;
     if (!this.#allowanceOf(this.readers.of(kind, space.table)).hasRoom(space.table)) return false;
     const databaseKey = recordKey({ generation, keyspace }, plainHash, key);
     const name = databaseKey.subarray(recordKeyOffset(databaseKey));
@@ -319,6 +325,7 @@ export class ReadPath {
       databaseKey,
       isHeadEnough: need === "header",
       isOverwrite: need === "nothing",
+      isStubEnough: isStubEnough(need),
     };
     if (entry.isHeadEnough && this.#cache.pins.findCopy(entry, false) !== undefined) return false;
     this.loadAhead(entry, kind);
@@ -506,6 +513,7 @@ export class ReadPath {
       if (!isLive(wanted.entry)) continue;
       const stored = withTrustedHead(space, values[i] as StoredValue);
       const { value, head } = stored;
+      this.#cache.stubs.noteRead(space, stored, wanted.entry.isStubEnough === true);
       const settleCount = settleCounts[i] as number;
       const isCurrent =
         settleCount === space.settleCount ||

@@ -13,6 +13,7 @@ import type { SlotIndex } from "../ordered/slot-index.ts";
 import { isFresh, type LoadedRange, type ScanStart } from "../reads/loaded-range.ts";
 import type { MissedEntry, ReadPath } from "../reads/read-path.ts";
 import type { SlotSpace } from "../slot-space.ts";
+import { isStubEnough } from "../stubs/stubs.ts";
 import { MAX_LOAD_ENTRIES, MISS, type PageNumber, type RecordNeed, type TreeId } from "../transaction.ts";
 import { Loads } from "./loads.ts";
 
@@ -217,6 +218,7 @@ export function missedRecord(
     databaseKey,
     isHeadEnough: need === "header",
     isOverwrite: need === "nothing",
+    isStubEnough: isStubEnough(need),
   };
 }
 
@@ -232,5 +234,6 @@ function missedPage(space: SlotSpace, tree: TreeId, page: PageNumber): MissedEnt
     databaseKey,
     isHeadEnough: false,
     isOverwrite: false,
+    isStubEnough: false,
   };
 }

@@ -1,5 +1,5 @@
 /**
- * The Transaction over the record cache. Reads try the overlay, the cache and then the database.
+ * The Transaction over the record cache. Reads try the overlay, the cache, stubs and pins, and then the database.
  * Writes stay in the overlay until `commit`.
  * One object serves all commands, one at a time: `begin`, the command, then `commit` or `rollback`.
  * Additional transactions may be open on other slots (side-transactions.ts). Pages are handled in overlay-pages.ts.
@@ -38,6 +38,7 @@ import { OverlayKeys } from "../ordered/overlay-keys.ts";
 import type { PinnedCopy } from "../pins/pins.ts";
 import type { MissedEntry, ReadPath } from "../reads/read-path.ts";
 import type { SlotSpace } from "../slot-space.ts";
+import type { StubCheck } from "../stubs/stub-check.ts";
 import {
   type KeyVisitor,
   type PageChange,
@@ -76,6 +77,7 @@ export class OverlayTransaction implements Transaction {
   hitCount = 0;
   readonly #cache: RecordCache;
   readonly #reads: ReadPath;
+  readonly #stubCheck: StubCheck;
   readonly #misses: Misses;
   readonly #changes: SlotChanges;
   readonly #isBeside: boolean;
@@ -123,6 +125,7 @@ export class OverlayTransaction implements Transaction {
     this.#edits = new PageEdits(deps.cache);
     this.#commit = new OverlayCommit(this.#overlay, deps.cache, this.#edits);
     this.#reads = deps.reads;
+    this.#stubCheck = deps.stubCheck;
     this.#misses = new Misses(deps.reads, this.#isLasting);
     this.#changes = deps.changes;
     const parts = { overlay: this.#overlay, databases: this.#databases, edits: this.#edits, misses: this.#misses };
@@ -318,6 +321,7 @@ export class OverlayTransaction implements Transaction {
     const isCached = this.#cache.index.find(space.generation, hash, buf, start, end) !== 0;
     if (isCached || !this.#cache.mayBeStored(space, hash)) return false;
     if (need === "nothing" && this.#reads.maySkip(space, this.database, hash)) return false;
+    if (this.#cache.stubs.find({ space, key, need }, hash) !== undefined) return false;
     if (this.#findPinned(hash, key, false) !== undefined) return false;
     const missed = this.#describe(hash, key, need);
     if (this.#misses.mustMiss(missed.databaseKey)) {
@@ -358,6 +362,7 @@ export class OverlayTransaction implements Transaction {
     else if (out.need === "nothing" && this.#reads.maySkip(space, this.database, hash)) ref = UNREAD;
     else {
       const key = { buf, start, end };
+      if (this.#viewStub(hash, key, out)) return true;
       const stored = this.#findPinned(hash, key, out.need === "value") ?? this.#readStored(hash, key, out.need);
       if ("pin" in stored) return this.#viewPinned(stored, { hash, key }, out);
       if (!this.#isLasting) return this.#addLoaded(hash, key, stored).viewPresent(out);
@@ -576,6 +581,8 @@ export class OverlayTransaction implements Transaction {
       ref = isLast ? this.#lastRef : this.#cache.index.find(space.generation, hash, buf, start, end);
       if (ref === 0 && this.#cache.mayBeStored(space, hash)) {
         const key = { buf, start, end };
+        const stub = this.#cache.stubs.find({ space, key, need: "replacement" }, hash);
+        if (stub !== undefined) return this.#addKnown(hash, key, stub);
         const stored = this.#findPinned(hash, key, false) ?? this.#readStored(hash, key, "value");
         if ("pin" in stored) return this.#addKnown(hash, key, stored);
         if (!this.#isLasting) return this.#addLoaded(hash, key, stored);
@@ -618,6 +625,23 @@ export class OverlayTransaction implements Transaction {
     }
   }
 
+  /** Points `out` at the header in an uncached record's stub. Returns false if there is no stub, or `out` needs more. */
+  #viewStub(hash: number, key: BufferRange, out: View): boolean {
+    const space = this.activeSpace();
+    const { stubs } = this.#cache;
+    const stub = stubs.find({ space, key, need: out.need }, hash);
+    if (stub === undefined) return false;
+    this.hitCount++;
+    stubs.noteUsed(space);
+    if (this.#stubCheck.isDue)
+      void this.#stubCheck.compare(space, this.#describe(hash, key, "value").databaseKey, stub);
+    this.#lastEnd = -1;
+    out.buf = stub.value;
+    out.start = 0;
+    out.end = stub.value.length;
+    return true;
+  }
+
   /** Returns the copy that an uncached record has left in its pin, if any. */
   #findPinned(hash: number, { buf, start, end }: BufferRange, needsValue: boolean): PinnedCopy | undefined {
     const { pins } = this.#cache;
@@ -636,7 +660,7 @@ export class OverlayTransaction implements Transaction {
     return true;
   }
 
-  /** Like `#recordToChange`, for a record whose previous header and size are known, for example from its pin. */
+  /** Like `#recordToChange`, for a record whose previous header and size are known, for example from its pin or stub. */
   #addKnown(
     hash: number,
     { buf, start, end }: BufferRange,

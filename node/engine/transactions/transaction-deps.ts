@@ -4,6 +4,7 @@ import type { DirtyList } from "../cache/dirty-list.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import type { ReadPath } from "../reads/read-path.ts";
 import type { SlotSpace } from "../slot-space.ts";
+import type { StubCheck } from "../stubs/stub-check.ts";
 
 /** The operations of a transaction that affect its whole slot. */
 export interface SlotChanges {
@@ -20,6 +21,7 @@ export interface TransactionDeps {
   readonly cache: RecordCache;
   readonly reads: ReadPath;
   readonly changes: SlotChanges;
+  readonly stubCheck: StubCheck;
   /** Set for a side transaction. It must evict nothing when it ends, because the engine's main transaction is still open. */
   readonly isBeside?: boolean;
   /** Set for a lasting transaction, which stays open while other work uses the cache (overlay-transaction.ts). */

@@ -151,6 +151,8 @@ export class WarmIntake {
     if (isWritten || isFlushed || space.isInDoubt || space.isDropped) return true;
     this.mismatchCount++;
     this.#distrusted.add(space);
+    // The wrong records must not live on as stubs.
+    space.dropStubs();
     cache.evictClean(space);
     return false;
   }

@@ -10,8 +10,16 @@ const FLOOR_BYTES = 500;
  */
 function setUp({ collectionMs = 0 } = {}) {
   const clock = new VirtualClock();
-  const state = { cacheBytes: 8000, usedBytes: 2000, garbageBytes: 0, otherBytes: 0, spareBytes: 0, collections: 0 };
-  const bufferBytes = () => state.cacheBytes + state.usedBytes + state.garbageBytes;
+  const state = {
+    cacheBytes: 8000,
+    usedBytes: 2000,
+    garbageBytes: 0,
+    otherBytes: 0,
+    stubBytes: 0,
+    spareBytes: 0,
+    collections: 0,
+  };
+  const bufferBytes = () => state.cacheBytes + state.stubBytes + state.usedBytes + state.garbageBytes;
   const account = new MemoryAccount(
     { bufferBytes: 12_000, processBytes: 20_000 },
     {
@@ -25,7 +33,13 @@ function setUp({ collectionMs = 0 } = {}) {
       },
       cache: {
         get sizeBytes() {
-          return state.cacheBytes;
+          return state.cacheBytes + state.stubBytes;
+        },
+        get stubBytes() {
+          return state.stubBytes;
+        },
+        freeStubs: (sizeBytes) => {
+          state.stubBytes = Math.max(0, state.stubBytes - sizeBytes);
         },
         get evictableBytes() {
           return state.cacheBytes - FLOOR_BYTES;
@@ -35,7 +49,7 @@ function setUp({ collectionMs = 0 } = {}) {
           state.spareBytes = spareBytes;
         },
         shrinkTo: (sizeBytes) => {
-          const cacheBytes = Math.max(FLOOR_BYTES, sizeBytes);
+          const cacheBytes = Math.max(FLOOR_BYTES, sizeBytes - state.stubBytes);
           state.garbageBytes += state.cacheBytes - cacheBytes;
           state.cacheBytes = cacheBytes;
         },
@@ -151,4 +165,20 @@ test("the cache shrinks when memory use grows without a request, and GCs stop if
   clock.advance(1000);
   account.balance();
   expect([state.cacheBytes, state.collections]).toEqual([FLOOR_BYTES, collections]);
+});
+
+test("stubs are freed only if the records' memory is not enough for a request, or the process is far above its limit", () => {
+  const { clock, state, account } = setUp();
+  Object.assign(state, { cacheBytes: 3000, stubBytes: 5000 });
+  expect([account.tryMakeRoom(3000), state.cacheBytes < 3000, state.stubBytes]).toEqual([true, true, 5000]);
+  expect([account.tryMakeRoom(11_000), state.stubBytes]).toEqual([false, 5000]);
+  expect([account.tryMakeRoom(6000), state.stubBytes > 0 && state.stubBytes < 5000]).toEqual([true, true]);
+  const { stubBytes } = state;
+  const exceedBy = (sizeBytes: number) => {
+    state.usedBytes = 12_000 - state.cacheBytes - stubBytes + sizeBytes;
+    clock.advance(1000);
+    account.balance();
+    return state.stubBytes < stubBytes;
+  };
+  expect([exceedBy(500), exceedBy(1500)]).toEqual([false, true]);
 });

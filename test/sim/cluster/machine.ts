@@ -26,6 +26,7 @@ import { MANAGER_HOSTS, type Managers } from "./managers.ts";
 import type { Network } from "./network.ts";
 import { ReplaySpeed } from "./replay-speed.ts";
 import { noteReplicaChange } from "./replica-walks.ts";
+import { watchUsedStubs } from "./used-stubs.ts";
 import { watchAcceptedRecords } from "./warming/accepted-records.ts";
 import { Process, type SimulatedWorld } from "./world.ts";
 
@@ -238,6 +239,7 @@ export class NodeProcess {
     this.plane = plane;
     machine.replay.watch(plane.replicas, clock);
     watchAcceptedRecords(machine);
+    watchUsedStubs(machine.data, around.world);
     around.watch(this);
     if (!isNew) await agent.start();
     const routes = new ElectedTopology(agent);

@@ -57,6 +57,7 @@ async function setStage(
   if (story === "cuts") return (await import("./cuts/stories.ts")).setCutStage(world, seed);
   if (story === "ordered") return (await import("./ordered/story.ts")).setOrderedStage(world, seed);
   if (story === "approximate") return (await import("./warming/approximate-story.ts")).setApproximateStage(world, seed);
+  if (story === "stubs") return (await import("./warming/stub-story.ts")).setStubStage(world, seed);
   if (story === "warming" || (story === undefined && seed % WARMING.every === WARMING.remainder)) {
     const { setWarmingStage } = await import("./warming/story.ts");
     return setWarmingStage(world, story === undefined ? Math.floor(seed / WARMING.every) : seed);

@@ -2,9 +2,8 @@
  * `make sim PART=standby-mutants`: patches in each bug of mutants.ts, or only the one in MUTANT, and fails unless it is detected.
  */
 
-import { spawnSync } from "node:child_process";
-import { join } from "node:path";
 import { present } from "../../../node/base/assert.ts";
+import { findMutant } from "../../support/runner/find-mutant.ts";
 import { MUTANTS } from "./mutants.ts";
 
 const FINDERS = {
@@ -14,13 +13,5 @@ const FINDERS = {
 
 for (const name of process.env.MUTANT ? [process.env.MUTANT] : Object.keys(MUTANTS)) {
   const { finder, foundBy } = present(MUTANTS[name], `the mutant ${name}`);
-  const { status, stdout, stderr } = spawnSync(process.execPath, FINDERS[finder], {
-    cwd: join(import.meta.dirname, "../../.."),
-    env: { ...process.env, MUTANT: name, NODE_OPTIONS: `--import=${import.meta.resolve("./plant-mutant.ts")}` },
-    encoding: "utf8",
-  });
-  const output = stdout + stderr;
-  const finding = status === 0 ? undefined : output.split("\n").find((line) => foundBy.test(line));
-  process.stdout.write(finding === undefined ? `${name}: NOT FOUND\n${output}` : `${name}: found, ${finding.trim()}\n`);
-  if (finding === undefined) process.exitCode = 1;
+  findMutant(name, { planter: import.meta.resolve("./plant-mutant.ts"), args: FINDERS[finder], foundBy });
 }
