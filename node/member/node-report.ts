@@ -4,6 +4,7 @@ import { type Clock, cpuMsOf } from "../base/clock.ts";
 import { measureAnonymousBytes, measureMemory } from "../base/process/process-memory.ts";
 import type { ClientServer } from "../clients/client-server.ts";
 import type { DataPlane } from "../data-plane.ts";
+import { recommendMemoryForStubs } from "../engine/stubs/stub-limit.ts";
 import {
   type HeartbeatRequest,
   type NodeLoad,
@@ -241,13 +242,15 @@ export class NodeReporter implements NodeReport {
   }
 
   #readReport({ engine }: DataPlane): NodeLoad["reads"] {
-    return this.#reads.report({
+    const stubMemoryBytes = recommendMemoryForStubs(engine.stubs.measureNeededBytes(), engine.elasticCache.shares);
+    const report = this.#reads.report({
       ...engine.measureCacheUse(),
       nowMs: this.#sources.clock.monotonicMs(),
       readers: engine.readers,
       hasBacklog: engine.stats.hasReadBacklog,
       isDelayingWrites: engine.flusher.writeDelayMs() > 0,
     });
+    return stubMemoryBytes === undefined ? report : { ...report, stubMemoryBytes };
   }
 
   *#listWork(tableMs: ReadonlyMap<TableId, number>): Iterable<TableWork> {

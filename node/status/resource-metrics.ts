@@ -68,9 +68,10 @@ export function observeResources(metrics: Metrics, node: ObservedResources): voi
   observe("cache_evictions_total", "entries dropped from the cache to make room", () => plane.engine.stats.evictions);
   observe(
     "swept_records_total",
-    "records that sweeps have read in order, to remove expired keys or to correct approximate counts",
-    () => plane.engine.sweeper.readCount,
+    "records that sweeps have read in order, to remove expired keys, make stubs or correct approximate counts",
+    () => plane.engine.sweeper.readCount + plane.engine.sweeper.stubReadCount,
   );
+  observeStubs(observe, plane);
   observe("data_bytes", "size of the data directory, including the binlog", () => storage.diskBytes);
   observe("binlog_bytes", "size of the binlog", () => plane.log.sizeBytes());
   observe("engine_compactions_total", "compactions of the storage engine", () => figures.store.compactionCount);
@@ -93,6 +94,25 @@ export function observeResources(metrics: Metrics, node: ObservedResources): voi
 }
 
 /** These metrics have no sample on a system without counters for the device. */
+function observeStubs(observe: (name: string, help: string, read: () => number) => void, plane: DataPlane): void {
+  observe(
+    "stub_bytes",
+    "memory of the stubs, which spare the reads of overwritten, deleted and expired keys",
+    () => plane.engine.stubs.sizeBytes,
+  );
+  observe("stub_hits_total", "reads that a stub has made needless", () => plane.engine.stubs.useCount);
+  observe(
+    "stub_coverage_ratio",
+    "share of the last seconds' overwrites, deletions and expiries of uncached keys that had a stub; 1 if there were none",
+    () => plane.engine.stubs.demand.coverage,
+  );
+  observe(
+    "stub_mismatches_total",
+    "sampled stubs that differed from the database",
+    () => plane.engine.stubCheck.mismatchCount,
+  );
+}
+
 function observeDevice(metrics: Metrics, storage: NodeStorage): void {
   const observe = (name: string, help: string, read: (totals: DeviceCounters) => number) =>
     metrics.observeEach({ name: `pika_node_disk_${name}_total`, help }, () =>

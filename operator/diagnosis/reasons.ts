@@ -368,7 +368,7 @@ const ROWS = {
     about: "node",
     manual: "operations/sizing.md#iops",
     meaning:
-      "A node's disk has limited it for most of the last minute. The finding names the table or job that reads most, and `keyCount: Approximate` if overwrites cause most reads.",
+      "A node's disk has limited it for most of the last minute. The finding names the table or job that reads most. If overwrites cause most reads, it names the memory limit that would spare them, and then `keyCount: Approximate`.",
   },
   ExpiryBehind: {
     severity: "warning",

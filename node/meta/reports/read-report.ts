@@ -14,6 +14,8 @@ export const readReportSchema = z.object({
   main: z.object({ kind: z.string().max(64), table: tableIdSchema.optional(), percent: countSchema }).optional(),
   /** The table whose overwrites of strings, by commands and by the replay, take the largest share of the reads' time. */
   overwrites: z.object({ table: tableIdSchema, percent: countSchema }).optional(),
+  /** The memory limit under which stubs would cover the tables that need them. Absent if the present limit is enough. */
+  stubMemoryBytes: countSchema.optional(),
   /** Set if writes have been delayed in that time, because the flushes could not keep up. */
   hasDelayedWrites: z.literal(true).optional(),
 });

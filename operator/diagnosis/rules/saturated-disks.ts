@@ -16,6 +16,8 @@ const BLOCKED_THREAD = { waitPercent: 40, usedPercent: 80 };
 /** A finding clears only when the figures fall below this part of their thresholds, so that it does not flap. */
 const RELIEF_SHARE = 0.8;
 
+const MIB = 1024 * 1024;
+
 const READERS: Readonly<Record<string, string>> = {
   command: "the commands",
   replay: "the replay",
@@ -45,11 +47,15 @@ export function findSaturatedDisks(input: RuleInput): Finding[] {
     const advice = overwritten
       ? `; or move the data of table ${overwritten.name} to a new table with \`keyCount: Approximate\`, which overwrites strings without reading them`
       : "";
+    const memoryBytes = load.reads?.stubMemoryBytes;
+    const stubs = memoryBytes
+      ? `raise the nodes' memory limit to ${Math.ceil(memoryBytes / MIB)}Mi, so that stubs cover their keys, and overwrites, deletions and expiry need no reads; or `
+      : "";
     return makeFinding("DiskSaturated", {
       title: `The disk of ${name} is saturated`,
       text: `the disk of ${name} is saturated${cause}`,
       remedy: isReading
-        ? `give the volumes more IOPS, raise spec.nodes.config.cacheBytes, or add nodes${advice}`
+        ? `${stubs}give the volumes more IOPS, raise spec.nodes.config.cacheBytes, or add nodes${advice}`
         : "give the volumes more IOPS and throughput, or add nodes; with fsync: always, use volumes that sync faster",
       nodes: [name],
       tables: blamed ? [blamed.name] : [],

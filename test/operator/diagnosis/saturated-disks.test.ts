@@ -70,6 +70,15 @@ describe("if overwrites in one table cause most reads", () => {
     ]);
   });
 
+  test("DiskSaturated first names the memory that stubs need, also for a table that must count exactly", () => {
+    const load = { reads: { ...loadOf(80).reads, stubMemoryBytes: 1.5 * 2 ** 30 } };
+    const remedies = [{}, withSpec({ orderedKeys: true })].map((cluster) => find(load, [], cluster)[0]?.remedy);
+    expect(remedies).toEqual([
+      expect.stringMatching(/^raise the nodes' memory limit to 1536Mi.*`keyCount: Approximate`/),
+      expect.stringMatching(/^raise the nodes' memory limit to 1536Mi.*add nodes$/),
+    ]);
+  });
+
   test.each<[string, number, Parameters<typeof find>[2]]>([
     ["they cause only half", 50, {}],
     ["the table has it already", 80, withSpec({ keyCount: "Approximate" })],
