@@ -1,16 +1,19 @@
 /**
  * `make bench PART=overwrites` overwrites session keys with SETEX, on data larger than memory. It needs root, Go and micromamba.
  * Each server has a simulated gp3 volume unless `VOLUME` names another type. After one unthrottled fill, there are three steps:
- * 1. The servers take turns in rounds of SETEX. An uncounted first round starts the sweeps that correct approximate key counts.
- * 2. Each server gets one extra 100 kB key per 1,000 keys, restarts, and takes writes at a steady rate. Then the rounds repeat.
+ * 1. The servers take turns in rounds of SETEX. Uncounted writes first start the sweeps that make stubs or correct key counts.
+ * 2. Each server gets one extra 100 kB key per 1,000 keys, restarts, and takes writes. The step times how soon a node's disk
+ *    reads fall below 0.05 for a SETEX. Then the rounds repeat.
  * 3. Each node with approximate counts gets keys that expire as a final round ends. The step times how soon its counts are exact.
  *
  *   --servers approximate,kvrocks   also `pika`, commits and checkouts. The first server is compared with each other one
  *   --keys 3000000
  *   --memory 384                    each server's limit in MiB, including the page cache
  *   --rounds 5 --seconds 10
+ *   --warm-seconds 10               the uncounted writes before the first rounds
  *   --restart-seconds 300           the time from the restart to the rounds
- *   --restart-rate 5000             SETEX per second between the restart and the rounds
+ *   --restart-rate 5000             SETEX per second between the restart and the rounds, or `full`
+ *   --short                         uncounted writes end once a server's reads are low, and step 2 has only the first server and no rounds
  */
 
 import { parseArgs } from "node:util";
@@ -30,11 +33,13 @@ import { FILL_SECONDS } from "./shapes.ts";
 const LARGE = { share: 0.001, bytes: 100_000, ttl: 86_400 };
 /** The expiring keys of step 3. Their TTL, which is also the length of the final round, lets them reach the database first. */
 const DUE = { share: 0.01, bytes: 500, ttl: 20 };
-const LINE_SECONDS = 30;
+const LINE_SECONDS = 5;
+/** The disk reads for a SETEX below which a restarted node counts as warm. */
+const LOW_READS = 0.05;
 const POLL_MS = 500;
 const COLUMNS = [
   ...["server", "SETEX/s", "the first against it", "p99 ms", "disk reads", "disk operations", "CPU µs"],
-  ...["swept records", "disk MB"],
+  ...["bytes written", "swept records", "disk MB"],
 ];
 
 process.env.VOLUME ||= "gp3";
@@ -45,6 +50,8 @@ const { values } = parseArgs({
     memory: { type: "string", default: "384" },
     rounds: { type: "string", default: "5" },
     seconds: { type: "string", default: "10" },
+    "warm-seconds": { type: "string", default: "10" },
+    short: { type: "boolean", default: false },
     "restart-seconds": { type: "string", default: "300" },
     "restart-rate": { type: "string", default: "5000" },
   },
@@ -54,7 +61,9 @@ const limitMib = parsePositive("memory", values.memory);
 const rounds = Math.ceil(parsePositive("rounds", values.rounds));
 const seconds = parsePositive("seconds", values.seconds);
 const restartSeconds = parsePositive("restart-seconds", values["restart-seconds"]);
-const restartRate = parsePositive("restart-rate", values["restart-rate"]);
+const warmSeconds = parsePositive("warm-seconds", values["warm-seconds"]);
+const restartRate =
+  values["restart-rate"] === "full" ? {} : { rate: parsePositive("restart-rate", values["restart-rate"]) };
 const lastingCount = keyCount + Math.ceil(LARGE.share * keyCount);
 const writes: LoadFlags = { load: "sessions:write", keys: keyCount, bytes: 500, seconds };
 const startMs = performance.now();
@@ -79,9 +88,19 @@ function isApproximate(server: LimitedServer): boolean {
   return server.process.name === "approximate";
 }
 
+function readNodeMetric(server: LimitedServer, name: string): Promise<number> {
+  return readMetric({ httpUrl: `http://127.0.0.1:${server.process.port + 2}` }, `pika_node_${name}`);
+}
+
 async function countSwept(server: LimitedServer): Promise<number> {
-  const httpUrl = `http://127.0.0.1:${server.process.port + 2}`;
-  return isApproximate(server) ? await readMetric({ httpUrl }, "pika_node_swept_records_total") : 0;
+  return server.isNode ? await readNodeMetric(server, "swept_records_total") : 0;
+}
+
+/** Returns the coverage and the MB of the stubs. Other versions than this checkout may lack those metrics. */
+async function describeStubs(server: LimitedServer): Promise<string[]> {
+  if (server.process.name !== "pika") return ["", ""];
+  const coverage = await readNodeMetric(server, "stub_coverage_ratio");
+  return [coverage.toFixed(3), ((await readNodeMetric(server, "stub_bytes")) / 1e6).toFixed(0)];
 }
 
 /** Runs the rounds and prints the results. Costs are per SETEX, and include the compactions and sweeps after the last round. */
@@ -90,23 +109,42 @@ async function measureRounds(servers: readonly LimitedServer[]): Promise<void> {
   const results = await alternate(servers, new Array<LoadFlags>(rounds).fill(writes));
   say(tableOf(COLUMNS, []));
   for (const [i, server] of servers.entries()) {
-    const { rate, rates, p99Ms, diskReads, diskOperations, cpuUs } = results[i] as LoadResult;
+    const { rate, rates, p99Ms, diskReads, diskOperations, cpuUs, writtenBytes } = results[i] as LoadResult;
     const ratio = i === 0 ? "" : formatSpread(spreadOfRatios(results[0]?.rates ?? [], rates), 2);
     const writeCount = rates.reduce((sum, one) => sum + one * seconds, 0);
     const swept = ((await countSwept(server)) - (sweptBefore[i] ?? 0)) / writeCount;
-    const costs = [diskReads.toFixed(3), diskOperations.toFixed(3), cpuUs, swept, server.databaseBytes() / 1e6];
+    const costs = [
+      diskReads.toFixed(3),
+      diskOperations.toFixed(3),
+      cpuUs,
+      writtenBytes,
+      swept,
+      server.databaseBytes() / 1e6,
+    ];
     say(rowOf([server.process.name, rate, ratio, p99Ms, ...costs]));
   }
 }
 
-async function writeAfterRestart(server: LimitedServer): Promise<void> {
-  for (let atSeconds = 0; atSeconds < restartSeconds; atSeconds += LINE_SECONDS) {
-    const before = server.usage();
-    const slice = { ...writes, rate: restartRate, seconds: Math.min(LINE_SECONDS, restartSeconds - atSeconds) };
-    const sent = await server.send(slice);
+/** Sends writes for `totalSeconds`, and prints a line for each few seconds. */
+async function writeAndReport(server: LimitedServer, load: LoadFlags, totalSeconds: number): Promise<void> {
+  const { name } = server.process;
+  const fromMs = performance.now();
+  const measureSeconds = () => (performance.now() - fromMs) / 1000;
+  let isLow = false;
+  while (measureSeconds() < totalSeconds && !(isLow && values.short)) {
+    const [before, atSeconds] = [server.usage(), measureSeconds().toFixed(0)];
+    const sent = await server.send({ ...load, seconds: Math.min(LINE_SECONDS, totalSeconds) });
     const reads = (server.usage().diskReads - before.diskReads) / sent.commandCount;
-    say(rowOf([server.process.name, `${atSeconds}`, sent.commandCount / sent.seconds, reads.toFixed(3)]));
+    say(rowOf([name, atSeconds, sent.commandCount / sent.seconds, reads.toFixed(3), ...(await describeStubs(server))]));
+    if (!isLow && reads < LOW_READS) say(`${name}: the reads are below ${LOW_READS} from ${atSeconds} s on.`);
+    isLow ||= reads < LOW_READS;
   }
+  if (!isLow) say(`${name}: the reads have not fallen below ${LOW_READS} in ${totalSeconds} s.`);
+}
+
+async function writeToAll(servers: readonly LimitedServer[], load: LoadFlags, totalSeconds: number): Promise<void> {
+  say(tableOf(["server", "from s", "SETEX/s", "disk reads", "stub coverage", "stub MB"], []));
+  await Promise.all(servers.map((server) => writeAndReport(server, load, totalSeconds)));
 }
 
 async function measureCorrection(server: LimitedServer): Promise<void> {
@@ -132,14 +170,16 @@ await withServers(await parseContenders(values.servers), limitMib, async (server
   announce(`Fill of ${keyCount} sessions in ${limitMib} MiB`);
   await Promise.all(servers.map((server) => fill(server, { ...writes, load: "sessions:fill", seconds: FILL_SECONDS })));
   announce("SETEX");
-  await Promise.all(servers.map((server) => server.send(writes)));
+  await writeToAll(servers, writes, warmSeconds);
   await measureRounds(servers);
 
   announce("Large keys and a restart");
-  await Promise.all(servers.map((server) => fill(server, furtherKeys(keyCount, LARGE))));
-  await Promise.all(servers.map((server) => server.restart(limitMib)));
-  say(tableOf(["server", "from s", "SETEX/s", "disk reads"], []));
-  await Promise.all(servers.map(writeAfterRestart));
+  const restarted = values.short ? servers.slice(0, 1) : servers;
+  await Promise.all(restarted.map((server) => fill(server, furtherKeys(keyCount, LARGE))));
+  await Promise.all(restarted.map((server) => server.restart(limitMib)));
+  await Promise.all(restarted.map((server) => server.forgetFiles()));
+  await writeToAll(restarted, { ...writes, ...restartRate }, restartSeconds);
+  if (values.short) return;
   announce(`SETEX, ${restartSeconds} s after the restart`);
   await measureRounds(servers);
 
