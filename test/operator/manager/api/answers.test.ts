@@ -65,6 +65,8 @@ test("a node's growing count of lost writes is reported as one incident, even af
     executors: {},
     engine: {
       measureCacheUse: () => ({ hits: 0, misses: 0 }),
+      stubs: { measureNeededBytes: () => 0 },
+      elasticCache: { shares: { cacheBytes: 0, ceilingBytes: 0, spareBytes: 0 } },
       readers: [],
       stats: {},
       flusher: { writeDelayMs: () => 0 },
