@@ -1,7 +1,7 @@
 /**
  * Plans where a pod runs after its volume has been replaced, for `storage.replaceWith` or because its machine was lost. Pure.
- * The pods' anti-affinity alone does not keep them apart. The spare node of a replacement makes the former machine look as
- * taken as any other, and the scheduler's other scores can outweigh a preference for an empty zone.
+ * The pods' anti-affinity alone does not keep them apart. The spare node of a replacement occupies the former machine,
+ * so that rule no longer favours it. And the scheduler's other scores can outweigh a preference for an empty zone.
  *
  * A StatefulSet has one template for all its pods. So the template gets the pod's `Placement` for a while, and the StatefulSet
  * creates pods from that template only until this pod exists.
