@@ -23,15 +23,33 @@ const KVROCKS_WITH_LZ4: Contender = {
   },
 };
 
+const SYNCED_KVROCKS: Contender = {
+  ...RIVAL,
+  command: (limitMib) => {
+    const { command, args } = KVROCKS_WITH_LZ4.command(limitMib);
+    const synced = ["--rocksdb.write_options.sync", "yes"];
+    return { name: "Kvrocks:synced", command, args: (port, directory) => [...args(port, directory), ...synced] };
+  },
+};
+
+const VARIANTS: Readonly<Record<string, readonly string[]>> = {
+  approximate: ["--key-count", "Approximate"],
+  synced: ["--fsync", "always"],
+};
+
 /**
- * @param list a comma-separated list of `pika`, `kvrocks`, `approximate` (Pika with approximate
- * key counts), commits and checkouts.
+ * @param list a comma-separated list of `pika`, `kvrocks`, commits and checkouts.
+ * The suffix `:synced` makes a server sync each write, and `:approximate` gives a node approximate key counts.
  * @param extra extra flags for the Pika nodes.
  */
 export function parseContenders(list: string, extra: readonly string[] = []): Promise<Contender[]> {
   const contenders = list.split(",").map(async (name) => {
     if (name === "kvrocks") return KVROCKS_WITH_LZ4;
-    const [version, own] = name === "approximate" ? ["pika", ["--key-count", "Approximate"]] : [name, []];
+    if (name === "kvrocks:synced") return SYNCED_KVROCKS;
+    const [version = name, variant] = name.split(":");
+    const own = variant === undefined ? [] : VARIANTS[variant];
+    if (own === undefined)
+      throw new Error(`"${name}" has an unknown suffix: use ${Object.keys(VARIANTS).join(" or ")}.`);
     const command = { ...pikaNode({ root: await pack(checkOut(version)), extra: [...own, ...extra] }), name };
     return { ...PIKA, command: () => command };
   });

@@ -6,7 +6,7 @@
  *    reads fall below 0.05 for a SETEX. Then the rounds repeat.
  * 3. Each node with approximate counts gets keys that expire as a final round ends. The step times how soon its counts are exact.
  *
- *   --servers approximate,kvrocks   also `pika`, commits and checkouts. The first server is compared with each other one
+ *   --servers pika,kvrocks          see contenders.ts. The first server is compared with each other one
  *   --keys 3000000
  *   --memory 384                    each server's limit in MiB, including the page cache
  *   --rounds 5 --seconds 10
@@ -45,7 +45,7 @@ const COLUMNS = [
 process.env.VOLUME ||= "gp3";
 const { values } = parseArgs({
   options: {
-    servers: { type: "string", default: "approximate,kvrocks" },
+    servers: { type: "string", default: "pika,kvrocks" },
     keys: { type: "string", default: "3000000" },
     memory: { type: "string", default: "384" },
     rounds: { type: "string", default: "5" },
@@ -85,7 +85,7 @@ async function fill(server: LimitedServer, load: LoadFlags): Promise<void> {
 }
 
 function isApproximate(server: LimitedServer): boolean {
-  return server.process.name === "approximate";
+  return server.process.name.endsWith(":approximate");
 }
 
 function readNodeMetric(server: LimitedServer, name: string): Promise<number> {
@@ -98,7 +98,7 @@ async function countSwept(server: LimitedServer): Promise<number> {
 
 /** Returns the coverage and the MB of the stubs. Other versions than this checkout may lack those metrics. */
 async function describeStubs(server: LimitedServer): Promise<string[]> {
-  if (server.process.name !== "pika") return ["", ""];
+  if (!["pika", "pika:synced"].includes(server.process.name)) return ["", ""];
   const coverage = await readNodeMetric(server, "stub_coverage_ratio");
   return [coverage.toFixed(3), ((await readNodeMetric(server, "stub_bytes")) / 1e6).toFixed(0)];
 }
