@@ -102,7 +102,7 @@ export interface EngineDeps {
   readonly commitIndexOf?: FlusherDeps["commitIndexOf"];
   /** See FlusherDeps. If absent, the disk is assumed to have room. */
   readonly makeDiskRoom?: FlusherDeps["makeDiskRoom"];
-  /** Whether the disk is too full to build an ordered index. If absent, the disk is assumed to have room. */
+  /** Whether the disk is too full for optional work, such as building an ordered index. If absent, the disk is assumed to have room. */
   readonly isDiskLow?: () => boolean;
   /** Whether clients use the slot on this node. Warming spares the cached entries of such slots. */
   readonly isServed?: (space: SlotSpace) => boolean;
@@ -214,21 +214,16 @@ export class Engine {
     this.#sides = new SideTransactions(transactionDeps);
     this.#lastingDeps = { ...transactionDeps, isLasting: true };
     this.flusher = new Flusher(options, {
-      memory: deps.memory,
-      store,
+      ...deps,
       cache,
       reads,
-      clock,
       pace: new Pace(account, "flush"),
-      log: deps.log,
       counters: () => this.#encodeCounters(),
-      commitIndexOf: deps.commitIndexOf,
       ceilingOf: deps.ceilingOf ?? (() => Number.POSITIVE_INFINITY),
       makeDiskRoom: deps.makeDiskRoom ?? (() => true),
       onDroppedMarked: () => this.garbage.noteMarked(),
       onIndexRefused: (space) => this.indexes.distrust(space),
       onUnwritable: deps.onUnwritable ?? deps.fatal,
-      fatal: deps.fatal,
     });
     this.elasticCache = new ElasticCache(options.cacheBytes, {
       cache,

@@ -61,19 +61,20 @@ export class BatchMarks {
   }
 
   /**
-   * Adds the next batch number to `batch` as a mark, and then calls the `write` callback.
-   * The callback must write the batch atomically and sync it. Batches must reach the database in the order of these calls.
+   * Takes the next batch number, and calls `write` at once with a function that adds its mark to a batch.
+   * The callback must write that batch atomically and make it durable. Batches must reach the database in the order of these calls.
    */
-  async write(batch: StoreBatch, write: () => Promise<void>): Promise<void> {
+  async write(write: (addMark: (batch: StoreBatch) => void) => Promise<void>): Promise<void> {
     const replaced = [...this.#numbers];
     const number = ++this.#last;
     const value = Buffer.allocUnsafe(8);
     writeU64(value, 0, number);
-    for (const old of replaced) batch.delete(batchMarkKey(old));
-    if (!this.#hasOrigin) batch.put(batchOriginKey(), Buffer.alloc(0));
-    batch.put(batchMarkKey(number), value);
     this.#numbers.add(number);
-    await write();
+    await write((batch) => {
+      for (const old of replaced) batch.delete(batchMarkKey(old));
+      if (!this.#hasOrigin) batch.put(batchOriginKey(), Buffer.alloc(0));
+      batch.put(batchMarkKey(number), value);
+    });
     for (const old of replaced) this.#numbers.delete(old);
     this.#hasOrigin = true;
     // Overwrite the file in place, so that the write needs no free space and a kill cannot leave the file empty.

@@ -6,6 +6,7 @@
  * - It refuses a database that has lost synced batches (batch-marks.ts).
  */
 
+import { assert, present } from "../base/assert.ts";
 import { type DiskCalls, UNWATCHED_CALLS } from "../base/files/disk-calls.ts";
 import type { FileUse } from "../engine/rocksdb/blob-files.ts";
 import type { RocksStore } from "../engine/rocksdb/rocksdb-store.ts";
@@ -53,6 +54,10 @@ export class NodeStore implements DiskStore {
     return this.#disk.damageAtOpen;
   }
 
+  get memtableBytes(): number {
+    return this.#disk.memtableBytes;
+  }
+
   async open(): Promise<void> {
     await this.#disk.open();
     try {
@@ -88,9 +93,18 @@ export class NodeStore implements DiskStore {
   }
 
   async write(batch: StoreBatch, options: WriteOptions): Promise<void> {
-    const write = () => this.#disk.write(batch, options);
+    const write = (addMark?: (batch: StoreBatch) => void) => {
+      addMark?.(batch);
+      return this.#disk.write(batch, options);
+    };
     const isMarked = options.sync && !options.mayBeSplit && batch.operationCount > 0;
-    await (isMarked && this.#marks !== undefined ? this.#marks.write(batch, write) : write()).catch(this.#rethrow);
+    await (isMarked && this.#marks !== undefined ? this.#marks.write(write) : write()).catch(this.#rethrow);
+  }
+
+  /** The mark goes into the last batch, so it is stored only if all the others are. */
+  async writeBulk(batches: AsyncIterable<StoreBatch>): Promise<void> {
+    const marks = present(this.#marks, "the marks of an open store");
+    await marks.write((addMark) => this.#disk.writeBulk(markLast(batches, addMark))).catch(this.#rethrow);
   }
 
   snapshot(): StoreSnapshot {
@@ -152,4 +166,18 @@ export class NodeStore implements DiskStore {
     if (isStoreDamage(error)) this.#deps.onDamage(error);
     throw error;
   };
+}
+
+async function* markLast(
+  batches: AsyncIterable<StoreBatch>,
+  addMark: (batch: StoreBatch) => void,
+): AsyncGenerator<StoreBatch> {
+  let last: StoreBatch | undefined;
+  for await (const batch of batches) {
+    if (last !== undefined) yield last;
+    last = batch;
+  }
+  assert(last !== undefined, "a bulk write has a batch");
+  addMark(last);
+  yield last;
 }

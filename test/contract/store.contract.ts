@@ -79,6 +79,25 @@ export function describeStore(name: string, create: () => Promise<Store>): void 
       expect(await store.getMany([])).toEqual([]);
     });
 
+    test("a bulk write keeps its order, also against other writes, and outlasts a reopening", async () => {
+      let later: Promise<void> | undefined;
+      async function* batches() {
+        for (const value of ["1", "2", "3"]) {
+          const batch = store.newBatch();
+          for (const key of ["a", "b", value]) batch.put(bytes(key), bytes(value));
+          later ??= put(store, { b: "later" }, true);
+          yield batch;
+        }
+      }
+      await put(store, { a: "earlier" });
+      await store.writeBulk(batches());
+      await later;
+      await store.close();
+      await store.open();
+      const found = await readAll(store, { gte: bytes("0"), lt: bytes("z") });
+      expect(text(found)).toEqual(["1=1", "2=2", "3=3", "a=3", "b=later"]);
+    });
+
     test("later reads do not overwrite the buffer of a returned value, whatever its size", async () => {
       const values = [0, 1, 4096, 16_383, 16_384, 16_385, 100_000].map((size, i) => Buffer.alloc(size, i + 1));
       const keys = values.map((_, i) => bytes("k".repeat(i + 1)));

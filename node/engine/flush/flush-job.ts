@@ -34,12 +34,33 @@ export interface FlushPart {
   readonly frozen: FrozenSet;
 }
 
+/** The parts of a job that have reached the database, and the size of their batches. */
+export interface WrittenJob {
+  readonly parts: readonly FlushPart[];
+  readonly sizeBytes: number;
+}
+
 export interface FlushJobDeps {
   readonly store: Store;
   readonly cache: RecordCache;
   readonly pace: Pace;
   /** Encodes the node's counters. */
   readonly counters: () => Buffer;
+}
+
+/** Divides a job into groups of slots, one for each batch. A group ends with the slot that brings it to `groupBytes`. */
+export function splitJob(job: readonly FlushPart[], groupBytes: number): readonly (readonly FlushPart[])[] {
+  const groups: FlushPart[][] = [];
+  let sizeBytes = Number.POSITIVE_INFINITY;
+  for (const part of job) {
+    if (sizeBytes >= groupBytes) {
+      groups.push([]);
+      sizeBytes = 0;
+    }
+    groups.at(-1)?.push(part);
+    sizeBytes += part.frozen.list.sizeBytes;
+  }
+  return groups;
 }
 
 /**

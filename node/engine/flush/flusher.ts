@@ -8,7 +8,8 @@
  *
  * Invariants
  * - A batch is written only after everything that was executed before the freeze is durable in the log (`LogGate`).
- * - Every batch is written with `sync`, so flushed data is durable (docs/decisions/0010-every-flush-is-synced.md).
+ * - Entries become clean only once their batch is durable (docs/decisions/0010-every-flush-is-synced.md).
+ *   A small job syncs each batch. A large one bypasses the database's log, and flushes the memtable (bulk-job.ts).
  * - Only one flush job runs at a time. A slot is in at most one job.
  * - A full disk loses nothing. The unwritten entries become dirty again, and the database is reopened once there is room.
  *   Damage is reported to `onUnwritable`, and any other failure of the database to `fatal`.
@@ -31,7 +32,8 @@ import type { ReadPath } from "../reads/read-path.ts";
 import type { FrozenSet, SlotSpace } from "../slot-space.ts";
 import { isStoreDamage, type Store, type StoreBatch, type WriteOptions } from "../store/store.ts";
 import { noteIndexedExpiry } from "../transactions/expiry-notes.ts";
-import { assembleBatch, type FlushPart } from "./flush-job.ts";
+import { bulkLimitBytes, isBulkJob, measureInMemtable, writeBulkJob } from "./bulk-job.ts";
+import { assembleBatch, type FlushPart, splitJob, type WrittenJob } from "./flush-job.ts";
 import { isLargePart, writePagesAhead } from "./pages-ahead.ts";
 import { SaveTime } from "./save-time.ts";
 
@@ -85,6 +87,8 @@ export interface FlusherDeps {
   readonly commitIndexOf?: ((space: SlotSpace) => number) | undefined;
   /** Returns whether the disk has room, and may free space first. Called after StoreFull, before the database is reopened. */
   readonly makeDiskRoom: () => boolean;
+  /** Whether the disk is nearly full. No bulk job starts then, because its failure would close the database for reads too. */
+  readonly isDiskLow?: (() => boolean) | undefined;
   /** Called after a flush has marked generations for deletion in the database. It notifies the garbage collector. */
   readonly onDroppedMarked: () => void;
   /** Called when a batch with the slot's ordered index has failed, but may still have reached the database. */
@@ -99,7 +103,7 @@ export interface FlusherDeps {
  * The flusher adds slots to a batch until the batch reaches 1/32 of the dirty limit. That size is clamped to these bounds.
  * Sharing a batch saves syncs on a node with many busy slots.
  */
-const JOB_BYTES = { least: 1024 * 1024, most: 4 * 1024 * 1024 };
+const BATCH_BYTES = { least: 1024 * 1024, most: 4 * 1024 * 1024 };
 /**
  * Two thresholds for the node's dirty data, as shares of the dirty limit.
  * Above PRESSURE, slots are flushed without waiting for `ageTicks`.
@@ -131,6 +135,9 @@ const REOPEN_TICKS = 8;
  */
 const COMMIT_WAIT = { limitMs: 5000, pollMs: 2 };
 
+/** `full`: the disk was full, even if the database has been reopened since. `refused`: any other failure of the log or the database. */
+type JobOutcome = "written" | "full" | "refused";
+
 export class Flusher {
   flushCount = 0;
   flushedBytes = 0;
@@ -140,7 +147,7 @@ export class Flusher {
   readonly saveTime: SaveTime;
   readonly #options: FlusherOptions;
   readonly #deps: FlusherDeps;
-  readonly #jobBytes: number;
+  readonly #batchBytes: number;
   readonly #entryLimit: number;
   #dirtyLimitBytes: number;
   /** Dirty entries that are not frozen, as of the last tick or the end of the last job. */
@@ -152,11 +159,12 @@ export class Flusher {
   readonly #jobs = new SerialQueue();
   /** How many callers of `#exclusively` are waiting for the current work to end. */
   #waitingCount = 0;
-  /** The promise of the latest flush job, which may still be running. */
+  /** The promise of the latest batch or bulk job, which may still be running. */
   #flushing: Promise<unknown> = Promise.resolve();
   #held: SlotSpace[] = [];
   /** The parts of the flush job in progress. */
   #writing: readonly FlushPart[] = [];
+  #isWritingBulk = false;
   #reopenAtTick = 0;
   /** The slots whose batch has failed on a full disk since the database was opened, each with that batch's applied index. */
   readonly #doubtful = new Map<SlotSpace, number>();
@@ -165,7 +173,7 @@ export class Flusher {
   constructor(options: FlusherOptions, deps: FlusherDeps) {
     this.#options = options;
     this.#deps = deps;
-    this.#jobBytes = Math.min(JOB_BYTES.most, Math.max(JOB_BYTES.least, options.dirtyLimitBytes / 32));
+    this.#batchBytes = Math.min(BATCH_BYTES.most, Math.max(BATCH_BYTES.least, options.dirtyLimitBytes / 32));
     this.#entryLimit = Math.max(ENTRY_LIMIT.least, options.dirtyLimitBytes / ENTRY_LIMIT.bytesPerEntry);
     this.#dirtyLimitBytes = options.dirtyLimitBytes;
     deps.cache.dirty.slotLimitBytes = options.slotDirtyBytes;
@@ -265,14 +273,17 @@ export class Flusher {
   /**
    * Returns how long a write should be delayed, so that the flusher can catch up.
    * The delay is 0 while the dirty data is at most half of its limit, and rises to MAX_WRITE_DELAY_MS at the limit.
+   * A bulk job frees its entries only at its end, so the delay then starts at CEILING_PRESSURE.
    * It is `OVERRUN.delayMs` while the dirty data is far above the limit, but only while a flush is working on it.
    */
   writeDelayMs(): number {
     const load = this.#load();
     if (load <= PRESSURE) return 0;
+    const fromLoad = this.#isWritingBulk ? CEILING_PRESSURE : PRESSURE;
+    if (load <= fromLoad) return 0;
     const isOverrun = this.#deps.cache.dirty.sizeBytes > OVERRUN.dirtyLimits * this.#options.dirtyLimitBytes;
     if (isOverrun && (this.#isScheduled || this.#writing.length > 0)) return OVERRUN.delayMs;
-    return MAX_WRITE_DELAY_MS * Math.min(1, (load - PRESSURE) / (1 - PRESSURE)) ** 2;
+    return MAX_WRITE_DELAY_MS * Math.min(1, (load - fromLoad) / (1 - fromLoad)) ** 2;
   }
 
   /**
@@ -376,10 +387,11 @@ export class Flusher {
     const uncommitted: FlushPart[] = [];
     const { dirty } = this.#deps.cache;
     for (let at = 0; at < spaces.length;) {
+      let outcome: JobOutcome | undefined;
       await this.#exclusively(async () => {
         if (this.#isFailed || (this.isFull && !(await this.#reopen()))) return;
         const job: FlushPart[] = [];
-        for (let bytes = 0; at < spaces.length && bytes < this.#jobBytes; at++) {
+        for (let roomBytes = this.#jobLimitBytes(); at < spaces.length && roomBytes > 0; at++) {
           const space = spaces[at] as SlotSpace;
           if (space.frozen !== undefined) held.push(space);
           const frozen = this.#take(space);
@@ -390,12 +402,12 @@ export class Flusher {
             continue;
           }
           job.push({ space, frozen });
-          bytes += frozen.list.sizeBytes;
+          roomBytes -= measureInMemtable(frozen);
         }
         dirty.queue = dirty.queue.filter(({ isQueued }) => isQueued);
-        await this.#flushJob(job);
+        outcome = await this.#flushJob(job);
       });
-      if (this.isFull)
+      if (this.isFull || outcome === "full")
         throw new OperatingError("StoreFull", "the disk is full: the cached changes could not be written");
       if (this.#isFailed) throw new OperatingError("StoreFailed", "the cached changes could not be written");
     }
@@ -444,7 +456,7 @@ export class Flusher {
       if (this.isFull && (this.#deps.cache.dirty.tick < this.#reopenAtTick || !(await this.#reopen()))) return;
       while (!this.isFull && !this.#isStopped && !this.#isFailed) {
         const job = this.#nextJob();
-        if (job.length === 0 || !(await this.#flushJob(job))) return;
+        if (job.length === 0 || (await this.#flushJob(job)) !== "written") return;
         // Yield to waiting callers. Under load there is always another job, so they would otherwise starve.
         if (this.#waitingCount > 0) break;
       }
@@ -457,16 +469,22 @@ export class Flusher {
       });
   }
 
-  /** Freezes the slots that are due, and returns a job of up to about `#jobBytes`. */
+  #jobLimitBytes(): number {
+    const { store, isDiskLow } = this.#deps;
+    const mayBeBulk = Number.isFinite(store.memtableBytes) && !isDiskLow?.();
+    return mayBeBulk ? bulkLimitBytes(store.memtableBytes) : this.#batchBytes;
+  }
+
+  /** Freezes the slots that are due, and returns a job of up to about `#jobLimitBytes`. */
   #nextJob(): readonly FlushPart[] {
     const { dirty } = this.#deps.cache;
     const job: FlushPart[] = [];
-    let bytes = 0;
+    let roomBytes = this.#jobLimitBytes();
     const stillHeld: SlotSpace[] = [];
     const offer = (space: SlotSpace, frozen: FrozenSet) => {
-      if (bytes < this.#jobBytes && this.#mayWrite(space, frozen)) {
+      if (roomBytes > 0 && this.#mayWrite(space, frozen)) {
         job.push({ space, frozen });
-        bytes += frozen.list.sizeBytes;
+        roomBytes -= measureInMemtable(frozen);
       } else {
         stillHeld.push(space);
       }
@@ -475,7 +493,7 @@ export class Flusher {
     const waiting: SlotSpace[] = [];
     for (const space of dirty.queue) {
       if (space.isDropped) continue;
-      if (bytes >= this.#jobBytes || !this.#isDue(space)) {
+      if (roomBytes <= 0 || !this.#isDue(space)) {
         waiting.push(space);
         continue;
       }
@@ -507,45 +525,78 @@ export class Flusher {
   }
 
   /**
-   * Flushes the slots of one job. Returns false if the log or the database has refused the writes.
-   * The caller must then start no further job, because the rollback of those writes waits in the same queue (`#jobs`).
+   * Flushes the slots of one job. Unless they were written, the caller must start no further job,
+   * because the rollback of the refused writes waits in the same queue (`#jobs`).
    */
-  #flushJob(job: readonly FlushPart[]): Promise<boolean> {
-    const flushing = this.#writeJob(job);
-    this.#flushing = flushing.catch(() => false);
-    return flushing;
+  async #flushJob(job: readonly FlushPart[]): Promise<JobOutcome> {
+    const { store, isDiskLow } = this.#deps;
+    this.#writing = job;
+    this.#isWritingBulk = isBulkJob(job, store.memtableBytes) && !isDiskLow?.();
+    let outcome: JobOutcome = "written";
+    for (const parts of this.#isWritingBulk ? [job] : splitJob(job, this.#batchBytes)) {
+      if (outcome === "written") {
+        const flushing = this.#flushParts(parts);
+        this.#flushing = flushing.catch(() => false);
+        outcome = await flushing;
+      } else this.#thaw(parts);
+    }
+    this.#writing = [];
+    this.#isWritingBulk = false;
+    return outcome;
   }
 
-  async #writeJob(job: readonly FlushPart[]): Promise<boolean> {
-    if (job.length === 0) return true;
-    this.#writing = job;
-    const { store, cache, log } = this.#deps;
-    let written: readonly FlushPart[] = job;
+  /** Writes the parts as one batch, or as a bulk job, and settles them. */
+  async #flushParts(parts: readonly FlushPart[]): Promise<JobOutcome> {
+    const { cache, log } = this.#deps;
+    let written: WrittenJob;
     try {
-      for (const part of job.filter(isLargePart)) {
+      for (const part of parts.filter(isLargePart)) {
         await log.syncExecuted([toApplied(part)]);
         const sizeBytes = await writePagesAhead(part, this.#deps);
         this.flushedBytes += sizeBytes;
       }
-      const assembled = await assembleBatch(job, this.#deps);
-      written = assembled.parts;
-      if (written.length === 0) return true;
-      await log.syncExecuted(written.map(toApplied));
-      this.#makeRoomFor(assembled.batch);
-      await store.write(assembled.batch, { sync: true });
-      this.flushCount++;
-      this.flushedBytes += assembled.batch.sizeBytes;
+      written = await (this.#isWritingBulk ? this.#writeBulk(parts) : this.#writeBatch(parts));
     } catch (error) {
-      for (const { space, frozen } of written) if (space.frozen === frozen) cache.dirty.thaw(space, frozen);
-      this.#refused(error, written);
-      this.#writing = [];
-      return false;
+      const refused = parts.filter(({ space, frozen }) => space.frozen === frozen);
+      this.#thaw(refused);
+      this.#refused(error, refused);
+      if (this.#isWritingBulk && (this.isFull || isStoreDamage(error))) await this.#dropUnsaved();
+      return codeOf(error) === "StoreFull" ? "full" : "refused";
     }
-    for (const part of written) await this.#settle(part);
-    this.#writing = [];
+    if (written.parts.length > 0) this.flushCount++;
+    this.flushedBytes += written.sizeBytes;
+    for (const part of written.parts) await this.#settle(part);
     this.#entryCount = cache.dirty.countQueuedEntries();
     cache.trim();
-    return true;
+    return "written";
+  }
+
+  async #writeBatch(job: readonly FlushPart[]): Promise<WrittenJob> {
+    const { batch, parts } = await assembleBatch(job, this.#deps);
+    if (parts.length === 0) return { parts, sizeBytes: 0 };
+    await this.#deps.log.syncExecuted(parts.map(toApplied));
+    this.#makeRoomFor(batch);
+    await this.#deps.store.write(batch, { sync: true });
+    return { parts, sizeBytes: batch.sizeBytes };
+  }
+
+  async #writeBulk(job: readonly FlushPart[]): Promise<WrittenJob> {
+    await this.#deps.log.syncExecuted(job.filter(({ frozen }) => !frozen.isAbandoned).map(toApplied));
+    return await writeBulkJob(job, this.#deps, (batch) => this.#makeRoomFor(batch));
+  }
+
+  #thaw(parts: readonly FlushPart[]): void {
+    for (const { space, frozen } of parts) if (space.frozen === frozen) this.#deps.cache.dirty.thaw(space, frozen);
+  }
+
+  /**
+   * Reopens the database after a bulk job has failed. Its batches may be visible without being durable,
+   * so a slot that was rolled back meanwhile would apply their entries twice.
+   */
+  async #dropUnsaved(): Promise<void> {
+    if (this.isFull) this.#deps.makeDiskRoom();
+    if (await this.#closeAndOpen()) return;
+    if (this.#isFailed) this.fail(new OperatingError("StoreFailed", "the database is damaged, and its disk is full"));
   }
 
   /**
@@ -553,7 +604,7 @@ export class Flusher {
    * The node's memory budget allows only for batches of normal size, and one large command can produce a larger batch.
    */
   #makeRoomFor({ sizeBytes }: StoreBatch): void {
-    if (sizeBytes > this.#options.slotDirtyBytes + 2 * this.#jobBytes)
+    if (sizeBytes > this.#options.slotDirtyBytes + 2 * this.#batchBytes)
       this.#deps.memory.makeRoom(BATCH_COPIES * sizeBytes);
   }
 
@@ -579,17 +630,22 @@ export class Flusher {
   #refused(error: unknown, parts: readonly FlushPart[]): void {
     if (codeOf(error) === "StoreFull") {
       this.#noteFull();
-      for (const { space, frozen } of parts) {
-        const { index } = frozen.record.applied;
-        space.isInDoubt = true;
-        this.#doubtful.set(space, Math.max(index, this.#doubtful.get(space) ?? 0));
-        if (frozen.index?.index.mayBeStored) this.#deps.onIndexRefused(space);
-      }
+      this.#noteDoubtful(parts);
     } else if (isStoreDamage(error)) {
+      if (this.#isWritingBulk) this.#noteDoubtful(parts);
       this.#isFailed = true;
       this.#deps.onUnwritable(error);
     } else if (codeOf(error) !== "LogRefused") {
       this.fail(error);
+    }
+  }
+
+  #noteDoubtful(parts: readonly FlushPart[]): void {
+    for (const { space, frozen } of parts) {
+      const { index } = frozen.record.applied;
+      space.isInDoubt = true;
+      this.#doubtful.set(space, Math.max(index, this.#doubtful.get(space) ?? 0));
+      if (frozen.index?.index.mayBeStored) this.#deps.onIndexRefused(space);
     }
   }
 

@@ -11,6 +11,7 @@
  * 4. After a failure, no further batch is written. The open transactions cannot be rolled back, and end when the database closes.
  */
 
+import { assert } from "../../base/assert.ts";
 import { nextTurn } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import { type Chunks, freeChunks } from "../store/packed-batch.ts";
@@ -28,25 +29,38 @@ const SPLIT_CHUNKS = 2;
  */
 const STALL_MEMTABLES = 1.75;
 
+/** `split` is for `mayBeSplit`. A `bulk` batch is atomic, and bypasses the write-ahead log. */
+export type WriteMode = "atomic" | "split" | "bulk";
+
+/** Two handles of one database. */
+export interface WriteHandles {
+  readonly database: NativeDatabase;
+  readonly withoutWal: NativeDatabase;
+}
+
 export class BatchWriter {
   readonly #database: NativeDatabase;
+  readonly #withoutWal: NativeDatabase;
   readonly #memtableBytes: number;
   #synced: Promise<void> = Promise.resolve();
   #syncCount = 0;
 
-  constructor(database: NativeDatabase, memtableBytes: number) {
+  constructor({ database, withoutWal }: WriteHandles, memtableBytes: number) {
     this.#database = database;
+    this.#withoutWal = withoutWal;
     this.#memtableBytes = memtableBytes;
   }
 
-  /** Commits a batch. Resolves when the batch is visible to readers. It is durable only after a `sync`. */
-  async write(chunks: Chunks, mayBeSplit: boolean): Promise<void> {
+  /** Commits a batch. Resolves when the batch is visible to readers. It is durable only after `sync` or `endBulk`. */
+  async write(chunks: Chunks, mode: WriteMode): Promise<void> {
+    const mayBeSplit = mode === "split";
+    const handle = mode === "bulk" ? this.#withoutWal : this.#database;
     const partChunks = mayBeSplit ? SPLIT_CHUNKS : chunks.length;
     const staged: NativeTransaction[] = [];
     for (let at = 0; at < chunks.length; at += partChunks) {
       // Yield, so that this thread can serve other calls and notice the end of a sync.
       if (at > 0) await nextTurn();
-      staged.push(this.#stage(chunks.slice(at, at + partChunks)));
+      staged.push(stageAll(chunks.slice(at, at + partChunks), handle));
       if (this.#syncCount > 0 && at + partChunks < chunks.length) continue;
       await this.#synced;
       for (const [index, transaction] of staged.splice(0).entries()) {
@@ -57,11 +71,20 @@ export class BatchWriter {
     }
   }
 
-  /** Syncs RocksDB's write-ahead log. This makes every batch durable for which `write` has resolved. */
+  /** Syncs RocksDB's write-ahead log. This makes every batch durable for which `write` has resolved, except for bulk batches. */
   sync(): Promise<void> {
     this.#syncCount++;
     this.#synced = this.#synced.then(() => this.#syncLog()).finally(() => this.#syncCount--);
     return this.#synced;
+  }
+
+  /** Makes all batches durable by flushing the memtables, or rejects. No `write` may start meanwhile. */
+  async endBulk(): Promise<void> {
+    const database = this.#database;
+    await new Promise<void>((resolve, reject) => database.flush(resolve, reject, { allowWriteStall: true }));
+    const leftCount =
+      readProperty(database, "num-entries-active-mem-table") + readProperty(database, "num-immutable-mem-table");
+    assert(leftCount === 0, "a flush leaves no entry in a memtable");
   }
 
   #syncLog(): Promise<void> {
@@ -72,15 +95,6 @@ export class BatchWriter {
     });
   }
 
-  #stage(chunks: Chunks): NativeTransaction {
-    const transaction = new (loadBinding().Transaction)(this.#database, { disableSnapshot: true });
-    for (const chunk of chunks) {
-      stage(chunk, transaction);
-      freeChunks([chunk]);
-    }
-    return transaction;
-  }
-
   #mayStall(): boolean {
     const database = this.#database;
     return (
@@ -89,4 +103,13 @@ export class BatchWriter {
       readProperty(database, "is-write-stopped") > 0
     );
   }
+}
+
+function stageAll(chunks: Chunks, handle: NativeDatabase): NativeTransaction {
+  const transaction = new (loadBinding().Transaction)(handle, { disableSnapshot: true });
+  for (const chunk of chunks) {
+    stage(chunk, transaction);
+    freeChunks([chunk]);
+  }
+  return transaction;
 }

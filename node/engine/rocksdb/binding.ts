@@ -38,6 +38,8 @@ export interface NativeOptions {
   readonly minBlobSize: number;
   readonly parallelismThreads: number;
   readonly maxLogFileSize: number;
+  /** Applies only to this handle's transactions. */
+  readonly disableWAL?: boolean;
 }
 
 /** One thread's handle. Handles of the same path share the database, and the last one to close closes it. */
@@ -55,7 +57,8 @@ export interface NativeDatabase extends NativeReader {
   getDBIntProperty(name: string): number | undefined;
   getDBProperty(name: string): string | undefined;
   estimateCount(gte: Buffer, lt: Buffer): { readonly count: number };
-  flush(resolve: Resolve, reject: Reject): void;
+  /** Without `allowWriteStall`, the flush first waits, without a limit, until it would stall no write. */
+  flush(resolve: Resolve, reject: Reject, options?: { readonly allowWriteStall: boolean }): void;
   syncWal(resolve: Resolve, reject: Reject): void;
   readonly compact: (...args: [Resolve, Reject, gte?: Buffer, lte?: Buffer, isForced?: boolean]) => void;
   /**

@@ -14,7 +14,7 @@ import { bufferOf, type Chunks } from "../store/packed-batch.ts";
 import { type PackedSlices, SlicePacker } from "../store/range-slice.ts";
 import type { StoreStatistics } from "../store/statistics.ts";
 import type { RangeRead } from "../store/store.ts";
-import { BatchWriter } from "./batch-writer.ts";
+import { BatchWriter, type WriteHandles, type WriteMode } from "./batch-writer.ts";
 import {
   loadBinding,
   type NativeDatabase,
@@ -62,9 +62,8 @@ export interface SentRead extends Omit<RangeRead, "gte" | "lt"> {
   readonly lt: string;
 }
 
-interface Open {
+interface Open extends WriteHandles {
   readonly location: string;
-  readonly database: NativeDatabase;
   readonly writer: BatchWriter;
   readonly ranges: RangeReader;
   readonly compactor: Compactor;
@@ -100,7 +99,7 @@ export class DatabaseHost {
 
   /** Closes the database before it returns. The promise resolves once write-back has closed its file too. */
   close(): Promise<void> {
-    const { database, compactor, readAhead, writeBack, location } = this.#opened;
+    const { database, withoutWal, compactor, readAhead, writeBack, location } = this.#opened;
     this.#open = undefined;
     compactor.stop();
     readAhead?.stop();
@@ -108,6 +107,8 @@ export class DatabaseHost {
     for (const id of this.#iterators.keys()) this.closeIterator(id);
     for (const { transaction } of this.#snapshots.values()) transaction.abort();
     this.#snapshots.clear();
+    // Only the last handle closes the database, and `forceClose` works only on that one.
+    withoutWal.close();
     try {
       database.close();
     } catch {
@@ -116,8 +117,12 @@ export class DatabaseHost {
     return stopped;
   }
 
-  write(chunks: Chunks, mayBeSplit: boolean): Promise<void> {
-    return this.#wakeWriteBack().writer.write(chunks, mayBeSplit);
+  write(chunks: Chunks, mode: WriteMode): Promise<void> {
+    return this.#wakeWriteBack().writer.write(chunks, mode);
+  }
+
+  endBulk(): Promise<void> {
+    return this.#wakeWriteBack().writer.endBulk();
   }
 
   sync(): Promise<void> {
@@ -295,12 +300,14 @@ export class DatabaseHost {
       return opened;
     });
     const [ranges, compactor] = [new RangeReader(database), new Compactor(database)];
-    const writer = new BatchWriter(database, tuning.memtableBytes);
+    const withoutWal = new (loadBinding().Database)();
+    withoutWal.open(location, { ...nativeOptions(tuning, files), disableWAL: true });
+    const writer = new BatchWriter({ database, withoutWal }, tuning.memtableBytes);
     const readAhead = createReadAhead(location, database);
     readAhead?.start();
     const writeBack = createWriteBack(location, database);
     writeBack.wake();
-    this.#open = { location, database, writer, ranges, compactor, readAhead, writeBack };
+    this.#open = { location, database, withoutWal, writer, ranges, compactor, readAhead, writeBack };
   }
 
   /**

@@ -1,6 +1,6 @@
 /**
  * Force-closes a database that cannot flush its memtables, because the disk is full or a file is damaged.
- * No data is lost, because the write-ahead log has the memtables' content.
+ * The write-ahead log has the memtables' content. Only the batches of a failed bulk write are lost, and their caller expects that.
  *
  * The database must be reopened, because RocksDB cannot resume after a compaction has filled the disk.
  * But the addon refuses to close it, or to open its path again. Only `destroy` releases it, and that also deletes the files at

@@ -35,6 +35,7 @@ import type {
   StoreSnapshot,
   WriteOptions,
 } from "../store/store.ts";
+import type { WriteMode } from "./batch-writer.ts";
 import { loadBinding, type NativeDatabase, readMany } from "./binding.ts";
 import type { FileUse } from "./blob-files.ts";
 import type { SentRange, SentRead } from "./database-host.ts";
@@ -114,6 +115,10 @@ export class RocksStore implements DiskStore {
     this.#options = options;
   }
 
+  get memtableBytes(): number {
+    return this.#options.tuning.memtableBytes;
+  }
+
   async open(): Promise<void> {
     assert(this.#opening === undefined, "a store is opened once before it is closed");
     const { location, tuning } = this.#options;
@@ -172,7 +177,7 @@ export class RocksStore implements DiskStore {
     const committed = this.#commits.run(async () => {
       // An empty batch needs no sync of its own, but must wait for the syncs of earlier batches.
       if (chunks.length === 0) await this.#syncing;
-      await this.#commit(opening, chunks, options);
+      await this.#commit(opening, chunks, options.mayBeSplit ? "split" : "atomic");
       if (!options.sync || chunks.length === 0) return;
       synced = this.#convert("writing", opening.thread.call("sync", []));
       this.#syncing = synced.catch(refuse);
@@ -180,6 +185,17 @@ export class RocksStore implements DiskStore {
     committed.catch(refuse);
     await committed;
     await synced;
+  }
+
+  async writeBulk(batches: AsyncIterable<StoreBatch>): Promise<void> {
+    const opening = this.#opened();
+    await this.#commits.run(() =>
+      this.#commitBulk(opening, batches).catch((thrown: unknown) => {
+        const error = storeError(thrown, "writing", this.#options.location);
+        opening.refusal ??= error;
+        throw error;
+      }),
+    );
   }
 
   snapshot(): StoreSnapshot {
@@ -297,13 +313,32 @@ export class RocksStore implements DiskStore {
     return of;
   }
 
-  async #commit({ thread, refusal }: Opening, chunks: Chunks, options: WriteOptions): Promise<void> {
+  async #commit({ thread, refusal }: Opening, chunks: Chunks, mode: WriteMode): Promise<void> {
     if (refusal !== undefined) {
       freeChunks(chunks);
       throw refusal;
     }
-    if (chunks.length > 0)
-      await this.#convert("writing", thread.call("write", [chunks, options.mayBeSplit === true], chunks));
+    if (chunks.length > 0) await this.#convert("writing", thread.call("write", [chunks, mode], chunks));
+  }
+
+  /** The caller produces each batch while the previous one is being committed. */
+  async #commitBulk(opening: Opening, batches: AsyncIterable<StoreBatch>): Promise<void> {
+    let committing = Promise.resolve();
+    try {
+      for await (const batch of batches) {
+        assert(
+          batch instanceof RocksBatch && batch.opening === opening,
+          "a batch is written by the store that made it",
+        );
+        await committing;
+        committing = this.#commit(opening, batch.take(), "bulk");
+        // The error is thrown where the commit is awaited, and must not count as unhandled until then.
+        committing.catch(() => undefined);
+      }
+    } finally {
+      await committing;
+    }
+    await opening.thread.call("endBulk", []);
   }
 
   async #read<T>(of: Opening | undefined, doing: string, read: (opening: Opening) => Promise<T>): Promise<T> {

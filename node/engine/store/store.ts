@@ -114,6 +114,8 @@ export function ignoreDamage(error: unknown): undefined {
  * - `StoreFailed`: any other failure.
  */
 export interface Store {
+  /** The size of a memtable, which `writeBulk` should nearly fill. Infinity if bulk writes gain nothing. */
+  readonly memtableBytes: number;
   open(): Promise<void>;
   close(): Promise<void>;
   /** Reads one value on this thread (about 3 to 6 µs from the page cache). */
@@ -123,6 +125,12 @@ export interface Store {
   newBatch(): StoreBatch;
   /** Writes a batch, atomically unless it may be split. A batch can be written once. */
   write(batch: StoreBatch, options: WriteOptions): Promise<void>;
+  /**
+   * Writes batches in order, each atomically, without the write-ahead log. Other writes wait until the call has ended.
+   * Each batch is visible at once, but the batches are durable only when the call resolves. A crash before then keeps a prefix.
+   * If it rejects, visible batches may be lost at the next `close`, and all writes fail until the store is reopened.
+   */
+  writeBulk(batches: AsyncIterable<StoreBatch>): Promise<void>;
   snapshot(): StoreSnapshot;
   /** Pins the state at `snapshot`, or the current state. Like an iterator, the pin stays valid after the snapshot is closed. */
   pin(snapshot?: StoreSnapshot): StorePin;
@@ -134,6 +142,6 @@ export interface Store {
   readRanges(reads: readonly RangeRead[]): Promise<readonly RangeSlice[]>;
   /** Compacts a range, to free the disk space of its deleted keys. */
   compact(range: StoreRange): Promise<void>;
-  /** Ends the current SST file, so that later writes go into another one. */
+  /** Ends the current SST file, so that later writes go into another one. It may do nothing, so it makes nothing durable. */
   flushMemtable(): Promise<void>;
 }

@@ -164,5 +164,9 @@ function withSlowWrites(store: Store, awaitDisk: () => Promise<void>): Store {
     await awaitDisk();
     await store.write(batch, options);
   };
-  return new Proxy(store, { get: (_, name: keyof Store) => (name === "write" ? write : store[name]?.bind(store)) });
+  const get = (_: Store, name: keyof Store) => {
+    if (name === "memtableBytes") return store[name];
+    return name === "write" ? write : store[name]?.bind(store);
+  };
+  return new Proxy(store, { get });
 }

@@ -38,6 +38,10 @@ export interface MemoryStoreFaults {
    * The capacity for keys and values. A write that exceeds it fails with StoreFull, and so do all later writes until a reopen.
    */
   capacityBytes?: number;
+  /** Makes the flusher write jobs of about this size with `writeBulk`. If absent, it never does. */
+  memtableBytes?: number;
+  /** Awaited after the last batch of `writeBulk`, before the batches become durable. If it rejects, the call fails. */
+  beforeBulkEnd?: () => Promise<void>;
 }
 
 interface Operation {
@@ -93,6 +97,10 @@ function copyOf(value: Buffer | undefined): Buffer | undefined {
   return value && Buffer.from(value);
 }
 
+function firstHalf<T>(items: readonly T[]): T[] {
+  return items.slice(0, Math.ceil(items.length / 2));
+}
+
 function apply(data: Data, operations: readonly Operation[]): void {
   for (const { key, value } of operations) {
     if (value) data.set(key, value);
@@ -106,6 +114,12 @@ export class MemoryStore implements Store {
   #synced: Data = new Map();
   /** Batches since the last synced one. */
   #unsynced: (readonly Operation[])[] = [];
+  /** The visible batches of a bulk write that has not succeeded. */
+  #bulk: (readonly Operation[])[] = [];
+  /** Resolves when the running bulk write ends. */
+  #bulkEnd: Promise<void> | undefined;
+  /** The number of bulk writes that have succeeded. */
+  bulkCount = 0;
   #isOpen = false;
   #openCount = 0;
   #isFull = false;
@@ -114,6 +128,10 @@ export class MemoryStore implements Store {
 
   constructor(faults: MemoryStoreFaults = {}) {
     this.faults = faults;
+  }
+
+  get memtableBytes(): number {
+    return this.faults.memtableBytes ?? Number.POSITIVE_INFINITY;
   }
 
   async open(): Promise<void> {
@@ -125,8 +143,12 @@ export class MemoryStore implements Store {
     for (const batch of this.#refused.splice(0)) for (const data of [this.#data, this.#synced]) apply(data, batch);
   }
 
+  /** Drops the batches of a failed bulk write. With `keepsRefused` at its failure, the first half of them stays. */
   async close(): Promise<void> {
     this.#isOpen = false;
+    if (this.#bulk.splice(0).length === 0) return;
+    this.#data = new Map(this.#synced);
+    for (const batch of this.#unsynced) apply(this.#data, batch);
   }
 
   /** Simulates a power failure, and closes the store. Of the unsynced batches, only the first `keptBatches` survive. */
@@ -136,14 +158,17 @@ export class MemoryStore implements Store {
     for (const batch of this.#unsynced.slice(0, keptBatches)) apply(this.#data, batch);
     this.#synced = new Map(this.#data);
     this.#unsynced = [];
+    this.#bulk = [];
     this.#refused = [];
   }
 
-  /** Returns a closed store with the same data, all of it synced. */
+  /** Returns a closed store with the same data, all of it synced. Of a running bulk write, it has the first half. */
   copy(): MemoryStore {
     const copy = new MemoryStore();
-    copy.#data = new Map(this.#data);
-    copy.#synced = new Map(this.#data);
+    copy.#data = new Map(this.#bulk.length === 0 ? this.#data : this.#synced);
+    if (this.#bulk.length > 0)
+      for (const batch of [...this.#unsynced, ...firstHalf(this.#bulk)]) apply(copy.#data, batch);
+    copy.#synced = new Map(copy.#data);
     return copy;
   }
 
@@ -181,6 +206,7 @@ export class MemoryStore implements Store {
     assert(batch instanceof MemoryBatch && !batch.isWritten, "a batch is written once, by the store that made it");
     this.#checkOpen();
     batch.isWritten = true;
+    if (this.#bulkEnd !== undefined) await this.#bulkEnd;
     try {
       await this.faults.beforeWrite?.();
       this.#checkRoom(batch.sizeBytes);
@@ -190,9 +216,39 @@ export class MemoryStore implements Store {
     }
     apply(this.#data, batch.operations);
     this.#unsynced.push(batch.operations);
-    if (!options.sync) return;
-    for (const operations of this.#unsynced) apply(this.#synced, operations);
-    this.#unsynced = [];
+    if (options.sync) this.#sync([]);
+  }
+
+  async writeBulk(batches: AsyncIterable<StoreBatch>): Promise<void> {
+    const checkOpen = this.#opening();
+    const end = Promise.withResolvers<void>();
+    this.#bulkEnd = end.promise;
+    try {
+      for await (const batch of batches) {
+        assert(batch instanceof MemoryBatch && !batch.isWritten, "a batch is written once, by the store that made it");
+        batch.isWritten = true;
+        await this.faults.beforeWrite?.();
+        checkOpen();
+        this.#checkRoom(batch.sizeBytes);
+        apply(this.#data, batch.operations);
+        this.#bulk.push(batch.operations);
+      }
+      await this.faults.beforeBulkEnd?.();
+      checkOpen();
+      this.#sync(this.#bulk.splice(0));
+      this.bulkCount++;
+    } catch (error) {
+      this.#isFull = true;
+      if (this.faults.keepsRefused) this.#sync(firstHalf(this.#bulk));
+      throw error;
+    } finally {
+      this.#bulkEnd = undefined;
+      end.resolve();
+    }
+  }
+
+  #sync(bulk: readonly (readonly Operation[])[]): void {
+    for (const operations of [...this.#unsynced.splice(0), ...bulk]) apply(this.#synced, operations);
   }
 
   snapshot(): StoreSnapshot {

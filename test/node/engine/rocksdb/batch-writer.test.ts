@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { BatchWriter } from "../../../../node/engine/rocksdb/batch-writer.ts";
-import { loadBinding } from "../../../../node/engine/rocksdb/binding.ts";
+import { loadBinding, type NativeDatabase } from "../../../../node/engine/rocksdb/binding.ts";
 import { RocksStore } from "../../../../node/engine/rocksdb/rocksdb-store.ts";
 import { nativeOptions } from "../../../../node/engine/rocksdb/tuning.ts";
 import { PackedBatch } from "../../../../node/engine/store/packed-batch.ts";
@@ -27,6 +27,10 @@ async function openStore(location: string): Promise<RocksStore> {
   return store;
 }
 
+function createWriter(database: NativeDatabase): BatchWriter {
+  return new BatchWriter({ database, withoutWal: database }, SMALL_TUNING.memtableBytes);
+}
+
 function keysOf(batch: number): Buffer[] {
   return Array.from({ length: BATCH_KEYS }, (_, i) => Buffer.from(`${batch} ${i}`));
 }
@@ -45,12 +49,12 @@ test.each(["ends", "fails"])(
     onTestFinished(() => database.close());
     const held = Promise.withResolvers<void>();
     Object.defineProperty(database, "syncWal", { value: held.promise.then.bind(held.promise) });
-    const writer = new BatchWriter(database, SMALL_TUNING.memtableBytes);
+    const writer = createWriter(database);
     const synced = writer.sync();
     const batch = new PackedBatch();
     for (const key of keysOf(0)) batch.put(key, Buffer.alloc(200));
     const chunks = batch.take();
-    const written = writer.write(chunks, true);
+    const written = writer.write(chunks, "split");
     while (chunks.some(({ length }) => length > 0)) await nextTurn();
     const isStored = (key: Buffer) => database.getSync(key, constants.ALWAYS_CREATE_NEW_BUFFER_FLAG) !== undefined;
     expect(keysOf(0).some(isStored)).toBe(false);
@@ -79,9 +83,11 @@ test.each([
   const batch = new PackedBatch();
   batch.put(Buffer.from("k"), Buffer.from("v"));
   let isWritten = false;
-  const written = new BatchWriter(database, SMALL_TUNING.memtableBytes).write(batch.take(), true).then(() => {
-    isWritten = true;
-  });
+  const written = createWriter(database)
+    .write(batch.take(), "split")
+    .then(() => {
+      isWritten = true;
+    });
   // Run only microtasks. A write on another thread cannot complete during them, but a synchronous write can.
   for (let i = 0; i < 10; i++) await Promise.resolve();
   expect(isWritten).toBe(!leavesThread);
