@@ -8,14 +8,18 @@
  *
  *   --servers pika,kvrocks          see contenders.ts. The first server is compared with each other one
  *   --keys 3000000
+ *   --keep DIRECTORY                saves the filled data there for later runs. Nodes of all versions share what the last of them fills
  *   --memory 384                    each server's limit in MiB, including the page cache
  *   --rounds 5 --seconds 10
  *   --warm-seconds 10               the uncounted writes before the first rounds
  *   --restart-seconds 300           the time from the restart to the rounds
  *   --restart-rate 5000             SETEX per second between the restart and the rounds, or `full`
+ *   --no-restart                    ends after step 1
  *   --short                         uncounted writes end once a server's reads are low, and step 2 has only the first server and no rounds
  */
 
+import { existsSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { parseInfoNumber, readMetric } from "../../support/cloud/node-figures.ts";
@@ -47,10 +51,12 @@ const { values } = parseArgs({
   options: {
     servers: { type: "string", default: "pika,kvrocks" },
     keys: { type: "string", default: "3000000" },
+    keep: { type: "string" },
     memory: { type: "string", default: "384" },
     rounds: { type: "string", default: "5" },
     seconds: { type: "string", default: "10" },
     "warm-seconds": { type: "string", default: "10" },
+    "no-restart": { type: "boolean", default: false },
     short: { type: "boolean", default: false },
     "restart-seconds": { type: "string", default: "300" },
     "restart-rate": { type: "string", default: "5000" },
@@ -82,6 +88,17 @@ async function fill(server: LimitedServer, load: LoadFlags): Promise<void> {
     await server.send(load);
     await server.settle();
   });
+}
+
+async function prepare(server: LimitedServer): Promise<void> {
+  const { keep } = values;
+  const kind = server.isNode ? `pika${isApproximate(server) ? "-approximate" : ""}` : "kvrocks";
+  const path = join(keep ?? "", `sessions-${keyCount}-keys-${kind}`);
+  if (keep !== undefined && existsSync(path)) return await server.loadData(path);
+  await fill(server, { ...writes, load: "sessions:fill", seconds: FILL_SECONDS });
+  if (keep === undefined) return;
+  mkdirSync(keep, { recursive: true });
+  await server.saveData(path);
 }
 
 function isApproximate(server: LimitedServer): boolean {
@@ -142,9 +159,14 @@ async function writeAndReport(server: LimitedServer, load: LoadFlags, totalSecon
   if (!isLow) say(`${name}: the reads have not fallen below ${LOW_READS} in ${totalSeconds} s.`);
 }
 
+/** The servers take turns, because a sweep needs a core of its own. */
 async function writeToAll(servers: readonly LimitedServer[], load: LoadFlags, totalSeconds: number): Promise<void> {
   say(tableOf(["server", "from s", "SETEX/s", "disk reads", "stub coverage", "stub MB"], []));
-  await Promise.all(servers.map((server) => writeAndReport(server, load, totalSeconds)));
+  for (const server of servers) {
+    await writeAndReport(server, load, totalSeconds);
+    server.setSuspended(true);
+  }
+  for (const server of servers) server.setSuspended(false);
 }
 
 async function measureCorrection(server: LimitedServer): Promise<void> {
@@ -168,11 +190,12 @@ async function measureCorrection(server: LimitedServer): Promise<void> {
 
 await withServers(await parseContenders(values.servers), limitMib, async (servers) => {
   announce(`Fill of ${keyCount} sessions in ${limitMib} MiB`);
-  await Promise.all(servers.map((server) => fill(server, { ...writes, load: "sessions:fill", seconds: FILL_SECONDS })));
+  for (const server of servers.toReversed()) await prepare(server);
   announce("SETEX");
   await writeToAll(servers, writes, warmSeconds);
   await measureRounds(servers);
 
+  if (values["no-restart"]) return;
   announce("Large keys and a restart");
   const restarted = values.short ? servers.slice(0, 1) : servers;
   await Promise.all(restarted.map((server) => fill(server, furtherKeys(keyCount, LARGE))));
