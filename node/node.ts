@@ -329,6 +329,8 @@ class PikaNode implements RunningNode {
           this.#member?.peering?.replication.archiveEnds.findFormerSeed(table) !== undefined,
         hasOrderedKeys: (table) => topology()?.tables.get(table)?.orderedKeys === true,
         isApproximate: (table) => topology()?.tables.get(table)?.keyCount === "Approximate",
+        evictsByExpiry: (table) =>
+          topology()?.tables.get(table)?.quota?.evictionPolicy?.startsWith("volatile") === true,
         level: () => levelOf(topology()),
       },
       {

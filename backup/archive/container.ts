@@ -153,12 +153,17 @@ export function packDocument(content: object, level: number = MAX_FEATURE_LEVEL)
   return Buffer.from(`${JSON.stringify(document)}\n`);
 }
 
-export function unpackDocument<T>(schema: ZodType<T>, { key, bytes }: StoredObject): T {
+export function unpackDocument<T>(schema: ZodType<T>, object: StoredObject): T {
+  return unpackWithLevel(schema, object).content;
+}
+
+/** Like `unpackDocument`, but also returns the feature level at which the document was written. */
+export function unpackWithLevel<T>(schema: ZodType<T>, { key, bytes }: StoredObject): { content: T; level: number } {
   const document = decodeJson(documentSchema, bytes.toString());
   if (!document.ok) throw damagedObject(key, `${document.path || "it"} ${document.message}`);
   assertKnown(key, document.value);
   if (digestOfJson(document.value.content) !== document.value.sha256) throw damagedObject(key, "its checksum is wrong");
   const content = decodeWith(schema, document.value.content);
   if (!content.ok) throw damagedObject(key, `${content.path || "it"} ${content.message}`);
-  return content.value;
+  return { content: content.value, level: document.value.level };
 }

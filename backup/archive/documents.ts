@@ -4,7 +4,7 @@ import type { ZodType } from "zod";
 import { OperatingError } from "../../node/base/errors.ts";
 import { clusterIdSchema } from "../../node/meta/schemas.ts";
 import type { ListedObject, ObjectStore, StoreCall } from "../store/object-store.ts";
-import { damagedObject, type StoredObject, unpackDocument } from "./container.ts";
+import { damagedObject, type StoredObject, unpackDocument, unpackWithLevel } from "./container.ts";
 import type { StoredBase } from "./core/chain.ts";
 import {
   baseDoneKey,
@@ -178,9 +178,10 @@ export async function readBase(
   call?: StoreCall,
 ): Promise<StoredBase | undefined> {
   const key = baseDoneKey(listed.folder);
-  const copy = await readDocument(store, { key, schema: baseCopySchema }, call);
-  if (copy === undefined) return undefined;
+  const bytes = await store.get(key, call);
+  if (bytes === undefined) return undefined;
+  const { content: copy, level } = unpackWithLevel(baseCopySchema, { key, bytes });
   if (copy.slot !== listed.slot || copy.timeMs !== listed.timeMs)
     throw damagedObject(key, "it belongs to another base copy");
-  return { folder: listed.folder, copy };
+  return { folder: listed.folder, copy, level };
 }

@@ -53,6 +53,8 @@ export const TRANSITIONS = [
   { name: "movesAwaitArchiver", introducedIn: "0.8.0" },
   /** A log object's header ends with the upload time of the object before it. 0.7.0 would take those bytes for damage. */
   { name: "recordedUploadTimes", introducedIn: "0.8.0" },
+  /** A write that postpones an expiry may keep the old entry of the expiry index. 0.7.0 would drop that entry, and never remove the key. */
+  { name: "keptExpiryEntries", introducedIn: "0.8.0" },
 ] as const;
 
 export type Transition = (typeof TRANSITIONS)[number]["name"];

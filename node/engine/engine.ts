@@ -110,6 +110,8 @@ export interface EngineDeps {
   readonly isHeldUp?: (space: SlotSpace) => boolean;
   /** Whether writes to an approximate slot must read the records that they replace, for keyspace events. */
   readonly needsOldValues?: (space: SlotSpace) => boolean;
+  /** Whether the slot's expiry index may list a record before its expiry (transactions/expiry-refresh.ts). If absent, it may not. */
+  readonly mayKeepExpiryEntries?: (space: SlotSpace) => boolean;
   /** Called after a stub has differed from the database, and the slot has lost its stubs. */
   readonly onStubMismatch?: (space: SlotSpace) => void;
 }
@@ -209,7 +211,8 @@ export class Engine {
       fetch: async (space, key) => (await reads.fetchPages(space, [key], "check"))[0],
       onMismatch: deps.onStubMismatch,
     });
-    const transactionDeps = { cache, reads, changes, stubCheck: this.stubCheck };
+    const { mayKeepExpiryEntries = () => false } = deps;
+    const transactionDeps = { cache, reads, changes, stubCheck: this.stubCheck, mayKeepExpiryEntries };
     this.#transaction = new OverlayTransaction(transactionDeps);
     this.#sides = new SideTransactions(transactionDeps);
     this.#lastingDeps = { ...transactionDeps, isLasting: true };

@@ -37,6 +37,8 @@ export interface FrozenSet {
   readonly droppedGenerations: readonly Generation[];
   /** The obsolete entries of the expiry index, which this flush deletes. */
   readonly staleExpiryKeys: KeyPack;
+  /** The entries that this flush adds for records that it may not write (cleanup/entry-moves.ts). */
+  readonly movedExpiryKeys: KeyPack;
   readonly index: FrozenIndex | undefined;
   /** The keys of pages that were deleted without being read. This flush looks up their sizes, to correct the slot's size. */
   unseenPages: KeyPack;
@@ -159,6 +161,16 @@ export class SlotSpace {
    */
   staleExpiryKeys = new KeyPack();
   expiryCursor: Buffer | undefined;
+  /** The entries that the next flush adds, and the slot's time up to which the expirer has searched them (cleanup/entry-moves.ts). */
+  movedExpiryKeys = new KeyPack();
+  movesSearchedMs = 0;
+  /**
+   * If the expirer's last search has met kept entries: the earliest expiry among the expired records of that search,
+   * or a time after the search if there were none. The lag counts from there, because a kept entry is due before its record.
+   */
+  lagFromMs = 0;
+  /** See transactions/expiry-refresh.ts. */
+  refreshBalance = 0;
   /** The ranges of the expiry index that eviction can skip. It is created when eviction first reads this generation's index. */
   expiryGaps: ExpiryGaps | undefined;
   /**
@@ -314,11 +326,7 @@ export class SlotSpace {
     this.#settledBefore = Math.max(this.#settledBefore, this.settleCount);
     this.settleCount = 0;
     this.nextExpiryMs = Number.POSITIVE_INFINITY;
-    this.dirtyExpiryMs = Number.POSITIVE_INFINITY;
-    this.staleExpiryKeys = new KeyPack();
-    this.unseenPages = new KeyPack();
-    this.expiryCursor = undefined;
-    this.expiryGaps = undefined;
+    this.#forgetUnflushed();
     this.mayHaveDroppedTrees = false;
   }
 
@@ -343,16 +351,24 @@ export class SlotSpace {
     this.isTracked = false;
     this.approximation = flushed.approximation && new Approximation(flushed.approximation);
     this.nextExpiryMs = flushed.approximation?.earliestExpiryMs ?? 0;
-    this.dirtyExpiryMs = Number.POSITIVE_INFINITY;
-    this.staleExpiryKeys = new KeyPack();
-    this.unseenPages = new KeyPack();
-    this.expiryCursor = undefined;
-    this.expiryGaps = undefined;
+    this.#forgetUnflushed();
     this.mayHaveDroppedTrees = true;
     this.droppedTrees = [];
     this.droppedGenerations = [];
     this.remappedIndex = 0;
     this.settleCount = Math.max(this.#settledBefore, this.settleCount) + 1;
+  }
+
+  /** Forgets what the next flush would have changed besides the dirty entries, and what is known of the expiry index. */
+  #forgetUnflushed(): void {
+    this.dirtyExpiryMs = Number.POSITIVE_INFINITY;
+    this.staleExpiryKeys = new KeyPack();
+    this.movedExpiryKeys = new KeyPack();
+    this.movesSearchedMs = 0;
+    this.lagFromMs = 0;
+    this.unseenPages = new KeyPack();
+    this.expiryCursor = undefined;
+    this.expiryGaps = undefined;
   }
 
   dropStubs(): void {

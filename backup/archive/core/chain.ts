@@ -13,6 +13,8 @@ export type LogPosition = SlotCheckpoint["position"];
 export interface StoredBase {
   readonly folder: string;
   readonly copy: BaseCopy;
+  /** The feature level of the cluster when it finished the copy. */
+  readonly level?: number;
 }
 
 /**

@@ -7,9 +7,10 @@ import { join } from "node:path";
 import { present } from "../../../node/base/assert.ts";
 import type { Clock } from "../../../node/base/clock.ts";
 import type { Logger } from "../../../node/base/log.ts";
+import { hasTransition } from "../../../node/base/transitions.ts";
 import { NamedQueues } from "../../../node/shard/named-queues.ts";
 import type { SnapshotEntry } from "../../../node/shard/replica/replica-log.ts";
-import { APPROXIMATE_MARK } from "../../../node/shard/standby/copy-marks.ts";
+import { APPROXIMATE_MARK, KEPT_ENTRIES_MARK } from "../../../node/shard/standby/copy-marks.ts";
 import { isSamePosition, type StoredBase } from "../../archive/core/chain.ts";
 import { missingObject, readDescription } from "../../archive/documents.ts";
 import { basesFolder, tableKey } from "../../archive/names.ts";
@@ -47,7 +48,7 @@ export class ArchiveCopies implements SourceCopies {
       await entries.return();
     };
     const state = { position, nowMs, keyCount, expiringCount, sizeBytes, databases };
-    return withKind({ state, entries, close }, table);
+    return withMarks({ state, entries, close }, table, base);
   }
 
   async openReplayed(step: SlotStep, signal: AbortSignal): Promise<SlotCopy> {
@@ -69,7 +70,7 @@ export class ArchiveCopies implements SourceCopies {
         closing ??= copy.close().finally(leave);
         return closing;
       };
-      return withKind({ ...copy, close }, table);
+      return withMarks({ ...copy, close }, table, base);
     } catch (error) {
       leave();
       throw error;
@@ -88,11 +89,13 @@ export class ArchiveCopies implements SourceCopies {
   }
 }
 
-/** Marks the copy of an approximate slot, so that an exact slot refuses it. */
-function withKind(copy: SlotCopy, { keyCount }: ArchivedTable): SlotCopy {
-  async function* readMarked(): AsyncGenerator<readonly SnapshotEntry[]> {
-    yield [APPROXIMATE_MARK];
+/** Marks the copy, so that an exact slot refuses an approximate one, and a cluster that may be rolled back refuses a newer one. */
+function withMarks(copy: SlotCopy, { keyCount }: ArchivedTable, { level = 0 }: StoredBase): SlotCopy {
+  async function* readMarked(mark: SnapshotEntry): AsyncGenerator<readonly SnapshotEntry[]> {
+    yield [mark];
     yield* copy.entries;
   }
-  return keyCount === "Approximate" ? { ...copy, entries: readMarked() } : copy;
+  if (keyCount === "Approximate") return { ...copy, entries: readMarked(APPROXIMATE_MARK) };
+  const mayHaveKeptEntries = hasTransition({ featureLevel: level }, "keptExpiryEntries");
+  return mayHaveKeptEntries ? { ...copy, entries: readMarked(KEPT_ENTRIES_MARK) } : copy;
 }

@@ -24,6 +24,22 @@ export class DirtyList {
   count = 0;
   /** The bytes of the listed entries, including their headers. */
   sizeBytes = 0;
+  /** 1 at the position of each record that keeps its stored entry of the expiry index (transactions/expiry-refresh.ts). */
+  #kept: Uint8Array<ArrayBuffer> | undefined;
+
+  /** Whether any record has kept its entry. */
+  get hasKeptEntries(): boolean {
+    return this.#kept !== undefined;
+  }
+
+  keepsEntry(position: number): boolean {
+    return this.#kept?.[position] === 1;
+  }
+
+  setKeepsEntry(position: number, isKept: boolean): void {
+    if (isKept) this.#kept ??= new Uint8Array(this.refs.length);
+    if (this.#kept !== undefined) this.#kept[position] = Number(isKept);
+  }
 
   /** Adds an entry and returns its position. */
   add(ref: Ref, sortKey: number): number {
@@ -61,6 +77,7 @@ export class DirtyList {
     const sortKeys = new Float64Array(2 * this.sortKeys.length);
     sortKeys.set(this.sortKeys);
     this.sortKeys = sortKeys;
+    this.#kept &&= new Uint8Array(this.#kept.buffer.transfer(refs.length));
   }
 }
 

@@ -137,6 +137,7 @@ export class DirtyTracker {
       droppedTrees: new Set(space.droppedTrees),
       droppedGenerations: space.droppedGenerations,
       staleExpiryKeys: space.staleExpiryKeys,
+      movedExpiryKeys: space.movedExpiryKeys,
       index: space.index?.freeze(),
       unseenPages: space.unseenPages,
       early: new EarlyWrites(),
@@ -149,6 +150,7 @@ export class DirtyTracker {
     space.droppedTrees = [];
     space.droppedGenerations = [];
     space.staleExpiryKeys = new KeyPack();
+    space.movedExpiryKeys = new KeyPack();
     space.unseenPages = new KeyPack();
     space.parity ^= FLAG_PARITY;
     space.frozen = frozen;
@@ -193,6 +195,8 @@ export class DirtyTracker {
       space.droppedTrees = [...frozen.droppedTrees, ...space.droppedTrees];
       frozen.staleExpiryKeys.addAll(space.staleExpiryKeys);
       space.staleExpiryKeys = frozen.staleExpiryKeys;
+      frozen.movedExpiryKeys.addAll(space.movedExpiryKeys);
+      space.movedExpiryKeys = frozen.movedExpiryKeys;
       frozen.unseenPages.addAll(space.unseenPages);
       space.unseenPages = frozen.unseenPages;
     }

@@ -1,6 +1,6 @@
 /**
  * Turns a cache entry into database writes (docs/formats/keys.md).
- * If a record or one of its fields has an expiry, the record also gets an entry in the expiry index.
+ * If a record or one of its fields has an expiry, the record also gets an entry in the expiry index, unless it keeps an earlier one.
  * The index entry of a previous expiry is deleted separately, through the slot's `staleExpiryKeys`.
  * An approximate slot has no expiry index, because each blind write would leave a stale entry in it.
  */
@@ -21,6 +21,7 @@ import {
   FLAG_PAGE,
   FLAG_WAS_LONG,
   KEY_LENGTH_MASK,
+  WORD_DIRTY_POSITION,
   WORD_FLAGS,
   WORD_HASH,
   WORD_LENGTH,
@@ -71,7 +72,8 @@ export function encodeEntry(
   if (stored !== undefined) {
     const facts = { hash, isGuarded: isGuardedRecord(buf, end), isLong: isLongRecord(value.length), dueMs: expireAtMs };
     frozen.approximation?.noteEncoded(stored, facts);
-  } else if (expireAtMs !== 0) out.put(expiryKey(generation, { expireAtMs, hash }, range), NOTHING);
+  } else if (expireAtMs !== 0 && !frozen.list.keepsEntry(words[at + WORD_DIRTY_POSITION] as number))
+    out.put(expiryKey(generation, { expireAtMs, hash }, range), NOTHING);
 }
 
 function keyOfRecord(

@@ -192,6 +192,11 @@ export class RecordCache {
     return (this.slab.chunkOf(ref).words[this.slab.wordOf(ref) + WORD_HASH] as number) >>> 0;
   }
 
+  /** Returns the position of a dirty entry in its list. */
+  positionOf(ref: Ref): number {
+    return this.slab.chunkOf(ref).words[this.slab.wordOf(ref) + WORD_DIRTY_POSITION] as number;
+  }
+
   /** Returns the size of the entry's key plus the size of its value. */
   sizeOf(ref: Ref): number {
     const { words } = this.slab.chunkOf(ref);
@@ -219,14 +224,15 @@ export class RecordCache {
   }
 
   /**
-   * Writes the value of `entry` into the cache and marks it dirty.
+   * Writes the value of `entry` into the cache, marks it dirty, and returns its ref.
    * `isAlone` allows overwriting the old value in place. It must be false if another write of the same commit may still point
    * into the old value.
    */
-  write(space: SlotSpace, entry: OverlayEntry, isAlone: boolean): void {
+  write(space: SlotSpace, entry: OverlayEntry, isAlone: boolean): Ref {
     if (!wasLong(space, entry)) {
-      this.dirty.afterChange(space, this.#writeItem(space, entry, isAlone));
-      return;
+      const written = this.#writeItem(space, entry, isAlone);
+      this.dirty.afterChange(space, written);
+      return written;
     }
     const map = mapWrite(this.slab, entry);
     const ref = this.#writeItem(space, entry, isAlone);
@@ -240,6 +246,7 @@ export class RecordCache {
       ref,
       isEdit ? EDIT_BYTES + Math.max(0, this.sizeOf(ref) - entry.oldBytes) : undefined,
     );
+    return ref;
   }
 
   /** Copies the value of `entry` into its existing slab item if possible, or else into a new item. Returns the item's ref. */
@@ -312,8 +319,7 @@ export class RecordCache {
     if (old !== 0) {
       this.dirty.beforeChange(space, old);
       flags |= this.flagsOf(old) & (FLAG_DIRTY | FLAG_PARITY);
-      const position = this.slab.chunkOf(old).words[this.slab.wordOf(old) + WORD_DIRTY_POSITION];
-      words[at + WORD_DIRTY_POSITION] = position as number;
+      words[at + WORD_DIRTY_POSITION] = this.positionOf(old);
       this.drop(old);
     }
     words[at + WORD_FLAGS] = flags;

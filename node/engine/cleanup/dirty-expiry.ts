@@ -16,6 +16,7 @@ import type { Slab } from "../cache/slab.ts";
 import { expiryKey } from "../format/key-codec.ts";
 import { recordDueMs, recordEndMs } from "../format/record-format.ts";
 import type { SlotSpace } from "../slot-space.ts";
+import { collectDueMoves } from "./entry-moves.ts";
 
 export interface DueDirty {
   /** The due records, each encoded as a key of the expiry index. These keys may not be in the database. */
@@ -30,13 +31,14 @@ export interface DueQuery {
   readonly hasFields: boolean;
 }
 
-/** Returns up to `limit` of the slot's dirty records that are due by the slot's `nowMs`. */
-export function findDueDirty(slab: Slab, space: SlotSpace, query: DueQuery): DueDirty {
+/** Returns up to `limit` of the slot's dirty records and unflushed moves that are due by the slot's `nowMs`. */
+export function takeDueDirty(slab: Slab, space: SlotSpace, query: DueQuery): DueDirty {
   const keys: Buffer[] = [];
   let nextMs = Number.POSITIVE_INFINITY;
   for (const list of [space.dirty, space.frozen?.isAbandoned ? undefined : space.frozen?.list]) {
     if (list !== undefined) nextMs = Math.min(nextMs, collectDue(slab, space, { list, keys, ...query }));
   }
+  if (nextMs > 0) nextMs = Math.min(nextMs, collectDueMoves(space, keys, query.limit));
   return { keys, nextMs };
 }
 

@@ -8,6 +8,7 @@
  * - A record is removed only if its expiry is at or before the slot's `nowMs`. All later commands already treat it as absent.
  *   So each replica removes it on its own, without a log entry, and the replicas still agree.
  * - An index entry may be stale, so the expiry in the record itself is checked before the removal.
+ * - An entry that is earlier than its record's expiry may be the record's only one. It is moved, and never just deleted.
  * - One flush deletes both a record and its index entry. So a crash leaves no expired record that the index does not list.
  * - If only some fields of a hash have expired, the `fields` handler removes them. The hash keeps its index entry until then.
  * - If this replica may not remove fields now, for example as a follower, the slot is searched again after a pause.
@@ -38,7 +39,8 @@ import { sliceKey } from "../store/range-slice.ts";
 import { ignoreDamage, type RangeRead, type RangeSlice } from "../store/store.ts";
 import { MISS, View } from "../transaction.ts";
 import type { OverlayTransaction } from "../transactions/overlay-transaction.ts";
-import { findDueDirty } from "./dirty-expiry.ts";
+import { takeDueDirty } from "./dirty-expiry.ts";
+import { hasRoomForMoves, moveEntry } from "./entry-moves.ts";
 import { ExpiryLag } from "./expiry-lag.ts";
 
 const POLL_MS = 100;
@@ -74,9 +76,9 @@ export interface ExpiredFields {
 
 /**
  * The result of visiting a due index entry. `fields` means that the hash still exists but has expired fields.
- * `missed` means that the record must be loaded first.
+ * `early` means that the record is due later than its entry. `missed` means that the record must be loaded first.
  */
-type Finding = "stale" | "expired" | "emptied" | "fields" | "missed";
+type Finding = "stale" | "early" | "expired" | "emptied" | "fields" | "missed";
 
 /** A slot as it was when a search for its due records began. */
 interface Search {
@@ -86,6 +88,8 @@ interface Search {
   /** The read of the expiry index. Empty for a search of the dirty records. */
   readonly reads: readonly RangeRead[];
   readonly pace: Pace;
+  /** For a search of the index: whether it has met an early entry, and the earliest expiry that had really passed. */
+  readonly met?: { hasEarly: boolean; oldestDueMs: number };
   /** For a sweep: the stored record or head of each key, and the slot's `settleCount` when they were read. */
   readonly scanned?: { readonly values: ReadonlyMap<Buffer, Buffer>; readonly settleCount: number };
 }
@@ -167,6 +171,8 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
    * If it will not, `#visit` queues that entry for deletion.
    */
   #isEntryDropped = false;
+  /** Set by `#removeExpired` if the record exists: when it is due. */
+  #foundDueMs = 0;
 
   constructor(deps: ExpirerDeps) {
     super(deps, "expiry", POLL_MS);
@@ -285,7 +291,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     if (space.isDropped) return;
     const { generation, nowMs } = space;
     const query = { limit: TURN_ENTRIES, hasFields: !this.#postponed.has(space) };
-    const { keys, nextMs } = findDueDirty(this.deps.cache.slab, space, query);
+    const { keys, nextMs } = takeDueDirty(this.deps.cache.slab, space, query);
     space.dirtyExpiryMs = nextMs;
     this.#dirtySearch = { space, dueMs: Math.min(...keys.map((key) => expiryKeyTime(key))) };
     try {
@@ -304,7 +310,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     const limit = this.#readLimits.get(space) ?? TURN_ENTRIES;
     const { gte, lt } = expiryRange(generation, limit, space.expiryCursor);
     const reads = [{ gte, lt, limit, maxBytes: TURN_BYTES, isReverse: false }];
-    return { space, generation, nowMs, reads, pace: this.pace };
+    return { space, generation, nowMs, reads, pace: this.pace, met: { hasEarly: false, oldestDueMs: nowMs + 1 } };
   }
 
   /** Removes the due records that a slice of the index names, and moves the cursor past them. */
@@ -322,6 +328,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     const spareCount = SPARE_ENTRIES.least + Math.floor(SPARE_ENTRIES.share * due.length);
     this.#readLimits.set(space, Math.min(TURN_ENTRIES, due.length + spareCount));
     if (!(await this.#visitAll(search, due))) return;
+    space.lagFromMs = search.met?.hasEarly ? search.met.oldestDueMs : 0;
     const last = due.at(-1);
     // Move the cursor past the entries that were just handled, unless a flush has meanwhile stored an earlier entry.
     // In that case the next search must still find the new entry.
@@ -382,7 +389,7 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
    * Handles one due entry of the expiry index, and removes its record if that has expired.
    * If the record must be loaded first, or only some of its fields have expired, the work is added to `remainder` instead.
    */
-  #visit({ space, reads, scanned }: Search, indexKey: Buffer, remainder: Remainder): void {
+  #visit({ space, reads, scanned, met }: Search, indexKey: Buffer, remainder: Remainder): void {
     assert(space.lastingCount === 0, "no record is removed during a lasting transaction");
     const tx = this.deps.begin(space, space.nowMs, 0);
     let finding: Finding = "missed";
@@ -407,6 +414,10 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     const isDropped = tx.commit() && this.#isEntryDropped;
     const isVisible = database !== NO_DATABASE && database < DATABASE_COUNT;
     const key = indexKey.subarray(EXPIRY_KEY_OFFSET);
+    if (finding === "early" && met !== undefined) {
+      met.hasEarly = true;
+      moveEntry(this.deps.cache, space, { indexKey, dueMs: this.#foundDueMs });
+    } else if (finding !== "stale" && met !== undefined) met.oldestDueMs = Math.min(met.oldestDueMs, this.#foundDueMs);
     if (finding === "fields" && isVisible) {
       remainder.hashes.push({ database, key, indexKey });
       return;
@@ -442,10 +453,12 @@ export class Expirer extends BackgroundRounds<ExpirerDeps> {
     }
     const { buf, start, end } = value;
     const timeMs = expiryKeyTime(indexKey);
-    if (timeMs !== recordDueMs(buf, start) && timeMs !== recordEndMs(buf, start)) return "stale";
-    if (!isRecordExpired(buf, start, nowMs)) return "fields";
+    const dueMs = recordDueMs(buf, start);
+    this.#foundDueMs = dueMs;
+    if (timeMs > dueMs && timeMs !== recordEndMs(buf, start)) return "stale";
+    if (!isRecordExpired(buf, start, nowMs)) return timeMs < dueMs ? "early" : "fields";
     assert(timeMs <= nowMs, "a record is removed only through an index entry that is due");
-    this.#isEntryDropped = timeMs === recordDueMs(buf, start);
+    this.#isEntryDropped = timeMs === dueMs;
     const isEmptied = endsWithLastField(buf, start);
     if (isEmptied) this.expiredFieldCount += this.fields?.countStored(buf, start) ?? 0;
     for (const tree of recordTreeIds(buf, start, end)) tx.discardTree(tree);
@@ -465,9 +478,9 @@ function searchAgain(space: SlotSpace): void {
   space.expiryCursor = undefined;
 }
 
-/** Returns the time up to which the slot's expiry index is searched. It is -1 for an approximate slot, which has no index. */
-function searchEndMs({ approximation, nowMs }: SlotSpace, upToMs = nowMs): number {
-  return approximation === undefined ? Math.min(nowMs, upToMs) : -1;
+/** Returns the time up to which the slot's expiry index is searched. It is -1 if the slot has no index, or must be flushed first. */
+function searchEndMs(space: SlotSpace, upToMs = space.nowMs): number {
+  return space.approximation === undefined && hasRoomForMoves(space) ? Math.min(space.nowMs, upToMs) : -1;
 }
 
 function hasDue(space: SlotSpace, upToMs = space.nowMs): boolean {

@@ -53,7 +53,7 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
 
   constructor(deps: SweepDeps) {
     super(deps, "expiry", POLL_MS);
-    this.lag = new ExpiryLag(deps.clock, (space) => Math.min(space.nextExpiryMs, space.searchedExpiryMs));
+    this.lag = new ExpiryLag(deps.clock, findOldestStoredDueMs);
     this.#stubSweep = new StubSweep(deps, this.pace);
   }
 
@@ -163,6 +163,12 @@ export class Sweeper extends BackgroundRounds<SweepDeps> {
   #sweptOf(space: SlotSpace): Swept {
     return this.#swept.getOrInsertComputed(space, () => ({ upToMs: 0, nextMs: 0 }));
   }
+}
+
+/** Returns the earliest time at which a stored record may have expired, or 0 if that is unknown. */
+function findOldestStoredDueMs({ nextExpiryMs, searchedExpiryMs, lagFromMs }: SlotSpace): number {
+  const dueMs = Math.min(nextExpiryMs, searchedExpiryMs);
+  return dueMs === 0 ? 0 : Math.max(dueMs, lagFromMs);
 }
 
 /** Whether the slot's writes read their old records until it is swept. */

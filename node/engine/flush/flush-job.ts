@@ -17,6 +17,7 @@ import {
   countersKey,
   droppedGenerationKey,
   droppedTreeKey,
+  expiryKeyTime,
   incomingGenerationKey,
   slotKey,
 } from "../format/key-codec.ts";
@@ -107,13 +108,7 @@ async function encodeEntries({ space, frozen }: FlushPart, batch: StoreBatch, de
   frozen.phase = "encoding";
   pace.chargeTo(space.table);
   if (pace.isOver()) await pace.nextSlice();
-  // Delete the stale expiry entries before the puts.
-  // A record may have returned to a previous expiry, and then needs that entry again.
-  for (let step = 0; step < frozen.staleExpiryKeys.count; step++) {
-    if (frozen.isAbandoned) return 0;
-    batch.delete(frozen.staleExpiryKeys.at(step));
-    if (pace.isDue(step)) await pace.nextSlice();
-  }
+  await encodeExpiryChanges(frozen, batch, pace);
   let order = list.order(0);
   for (let step = 0; step < list.count && !frozen.isAbandoned; step++) {
     const at = step % SORTED_TOGETHER;
@@ -125,6 +120,24 @@ async function encodeEntries({ space, frozen }: FlushPart, batch: StoreBatch, de
   }
   if (frozen.index !== undefined && !frozen.isAbandoned) frozen.index.runs = await writeRun(frozen.index, batch, pace);
   return erasedBytes;
+}
+
+/**
+ * Adds the moved entries of the expiry index to the batch, and then deletes the stale ones, which may include moved ones.
+ * The records follow, because one that has returned to a previous expiry needs that entry again.
+ */
+async function encodeExpiryChanges(frozen: FrozenSet, batch: StoreBatch, pace: Pace): Promise<void> {
+  const { movedExpiryKeys, staleExpiryKeys } = frozen;
+  for (let step = 0; step < movedExpiryKeys.count && !frozen.isAbandoned; step++) {
+    const key = movedExpiryKeys.at(step);
+    batch.put(key, NOTHING);
+    frozen.nextExpiryMs = Math.min(frozen.nextExpiryMs, expiryKeyTime(key));
+    if (pace.isDue(step)) await pace.nextSlice();
+  }
+  for (let step = 0; step < staleExpiryKeys.count && !frozen.isAbandoned; step++) {
+    batch.delete(staleExpiryKeys.at(step));
+    if (pace.isDue(step)) await pace.nextSlice();
+  }
 }
 
 /**

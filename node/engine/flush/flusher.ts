@@ -618,6 +618,8 @@ export class Flusher {
     if (frozen.droppedGenerations.length > 0) onDroppedMarked();
     if (frozen.droppedTrees.size > 0) space.mayHaveDroppedTrees = true;
     if (!frozen.isAbandoned) noteIndexedExpiry(space, frozen.nextExpiryMs);
+    // Eviction's gaps assume that a flushed record has its entry at its expiry, and that no other entry is added.
+    if (frozen.list.hasKeptEntries || frozen.movedExpiryKeys.count > 0) space.expiryGaps = undefined;
     pace.chargeTo(space.table);
     if (pace.isOver()) await pace.nextSlice();
     for (let position = 0; position < frozen.list.count && !frozen.isAbandoned; position++) {

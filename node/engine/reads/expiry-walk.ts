@@ -103,7 +103,8 @@ export class ExpiryWalk {
       const [value, timeMs] = [values[i], expiryKeyTime(key)];
       const position = positionOf(timeMs, expiryKeyHash(key));
       next = position + 1n;
-      const isListed = value !== undefined && value !== DAMAGED && recordDueMs(value, 0) === timeMs;
+      // The entry may be earlier than its record's expiry, if it was kept before the table got its eviction policy.
+      const isListed = value !== undefined && value !== DAMAGED && recordDueMs(value, 0) >= timeMs;
       const isTaken = isListed && take({ key: keys[i] as Buffer, value });
       if (isTaken) this.#takenCount++;
       else this.#passedCount++;

@@ -4,17 +4,21 @@ import { FLAG_DIRTY } from "../cache/cache-entry.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
 import { rawPageKey } from "../format/key-codec.ts";
 import type { SlotSpace } from "../slot-space.ts";
-import { dropStoredExpiry, noteExpiry } from "./expiry-notes.ts";
+import { noteExpiry } from "./expiry-notes.ts";
+import { ExpiryRefresh } from "./expiry-refresh.ts";
 import type { Overlay } from "./overlay.ts";
 import { OVERLAY_DELETED, OVERLAY_WRITTEN } from "./overlay-entry.ts";
 import type { PageEdits } from "./page-edits.ts";
+import type { TransactionDeps } from "./transaction-deps.ts";
 
 export class OverlayCommit {
   readonly #overlay: Overlay;
   readonly #cache: RecordCache;
   readonly #edits: PageEdits;
+  readonly #expiries: ExpiryRefresh;
 
-  constructor(overlay: Overlay, cache: RecordCache, edits: PageEdits) {
+  constructor(overlay: Overlay, edits: PageEdits, { cache, mayKeepExpiryEntries }: TransactionDeps) {
+    this.#expiries = new ExpiryRefresh(cache, mayKeepExpiryEntries);
     this.#overlay = overlay;
     this.#cache = cache;
     this.#edits = edits;
@@ -33,11 +37,13 @@ export class OverlayCommit {
       if (index !== undefined && entry.pageFlag === 0) {
         index.noteChange(entry, entry.ref !== 0 && (cache.flagsOf(entry.ref) & FLAG_DIRTY) !== 0);
       }
-      if (entry.storedDueMs !== 0 && approximation === undefined) dropStoredExpiry(space, entry);
+      const hadExpiry = entry.storedDueMs !== 0 || (entry.hadExpiry && entry.pageFlag === 0);
+      const keepsEntry = hadExpiry && approximation === undefined && this.#expiries.replace(space, entry);
       const oldSizeBytes = space.sizeBytes;
       if (entry.state === OVERLAY_WRITTEN) {
         if (entry.pageFlag === 0) noteExpiry(space, entry.dueMs);
         if (entry.isInPlace) cache.edited(space, entry);
+        else if (keepsEntry) this.#expiries.markKept(space, cache.write(space, entry, isAlone));
         else cache.write(space, entry, isAlone);
         const newBytes = entry.keyEnd - entry.keyStart + entry.head.length + entry.bodyEnd - entry.bodyStart;
         space.sizeBytes += newBytes - entry.oldBytes;

@@ -50,7 +50,7 @@ export class OverlayEntry {
   isBlind = false;
   /** For a record: whether it had an expiry before the transaction. */
   hadExpiry = false;
-  /** The time of the record's entry in the stored expiry index, or 0 if it has none. An entry in a running flush counts as stored. */
+  /** The due time of the record's stored value, or 0 if it has none or was changed since. A running flush counts as stored. */
   storedDueMs = 0;
   /** The record's type and expiry before the transaction, as the ordered index lists them. Valid only if `existed` is set. */
   oldType = 0;

@@ -123,7 +123,7 @@ export class OverlayTransaction implements Transaction {
     this.#cache = deps.cache;
     this.#overlay = new Overlay({ isBeside: this.#isBeside });
     this.#edits = new PageEdits(deps.cache);
-    this.#commit = new OverlayCommit(this.#overlay, deps.cache, this.#edits);
+    this.#commit = new OverlayCommit(this.#overlay, this.#edits, deps);
     this.#reads = deps.reads;
     this.#stubCheck = deps.stubCheck;
     this.#misses = new Misses(deps.reads, this.#isLasting);

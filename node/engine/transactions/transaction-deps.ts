@@ -22,6 +22,8 @@ export interface TransactionDeps {
   readonly reads: ReadPath;
   readonly changes: SlotChanges;
   readonly stubCheck: StubCheck;
+  /** See ExpiryRefresh. */
+  readonly mayKeepExpiryEntries: (space: SlotSpace) => boolean;
   /** Set for a side transaction. It must evict nothing when it ends, because the engine's main transaction is still open. */
   readonly isBeside?: boolean;
   /** Set for a lasting transaction, which stays open while other work uses the cache (overlay-transaction.ts). */
