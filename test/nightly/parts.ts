@@ -45,7 +45,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "sim-approximate": seeded("sim STORY=approximate", 24),
   "sim-named": seeded("sim PART=named", 10),
   "sim-stubs": seeded("sim STORY=stubs", 60),
-  "sim-stub-mutants": () => ["sim", "PART=stub-mutants"],
+  "sim-engine-mutants": () => ["sim", "PART=engine-mutants"],
   "sim-mutants": () => ["sim-mutants"],
   "sim-standby": seeded("sim PART=standby", 2000),
   "sim-standby-mutants": () => ["sim", "PART=standby-mutants"],

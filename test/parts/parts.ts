@@ -110,7 +110,7 @@ const SIM: Readonly<Record<string, Part>> = {
   ladder: script("sim/cluster/run.ts ladder", "consistent tables, from no faults to all at once: SEEDS=6"),
   large: script("sim/cluster/large/run.ts", 'a cluster in three zones: NODES=100 CONSISTENT=1 STEPS="steady restart"'),
   standby: script("sim/standby/run.ts", "a standby's replicator under faults: SEEDS=1000 FIRST=1"),
-  "stub-mutants": script("sim/stubs/find-mutants.ts", "planted bugs in the engine's stubs: MUTANT=name"),
+  "engine-mutants": script("sim/engine/find-mutants.ts", "planted bugs in stubs, flushes and expiry: MUTANT=name"),
   "standby-mutants": script("sim/standby/find-mutants.ts", "planted bugs in a standby's code: MUTANT=name"),
 };
 

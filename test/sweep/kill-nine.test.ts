@@ -9,9 +9,11 @@ import { delay, SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
 import { ListWriter } from "../support/clients/list-writers.ts";
 import { Overwriter } from "../support/clients/overwriter.ts";
+import { canMount } from "../support/limits/small-disk.ts";
 import { ProcessCluster } from "../support/processes/process-cluster.ts";
 import { budget, hangLimitMs, seedOr } from "../support/random-budget.ts";
 import { waitFor } from "../support/wait-for.ts";
+import { BulkNode } from "./bulk-node.ts";
 
 const KILLS = budget(6);
 /** The longest random delay before a kill. It sometimes lets the database flush, and is short enough to allow many kills. */
@@ -47,6 +49,19 @@ for (const flags of [[], ["--fsync", "everysec"]]) {
     expect(writers.reduce((sum, writer) => sum + writer.acknowledgedCount, 0)).toBeGreaterThan(1000);
   });
 }
+
+test.runIf(canMount())(`flushes in bulk survive every kill, also on a full disk (seed ${SEED})`, { timeout: hangLimitMs() }, async () => {
+  const random = new Prng(SEED);
+  const node = new BulkNode(new ProcessCluster());
+  const start = () => node.start({ flags: ["--fsync", "everysec"] });
+  await start();
+  for (let kill = 0; kill < KILLS; kill++) {
+    await delay(clock, random.nextBelow(LONGEST_LIFE_MS));
+    await node.kill({ fillsDisk: kill % 2 === 1 });
+    await start();
+  }
+  expect(node.checkedCount).toBeGreaterThan(1000);
+});
 
 test(`approximate counts: blind overwrites survive every kill (seed ${SEED})`, { timeout: hangLimitMs() }, async () => {
   const random = new Prng(SEED);

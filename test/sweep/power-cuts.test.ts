@@ -9,6 +9,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { isRunning } from "../../node/base/process/process-mark.ts";
 import { ListWriter } from "../support/clients/list-writers.ts";
+import { canMount } from "../support/limits/small-disk.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import type { PikaProcess } from "../support/processes/pika-process.ts";
 import { ProcessCluster } from "../support/processes/process-cluster.ts";
@@ -18,6 +19,7 @@ import { Machine } from "../swarm/cluster/machine.ts";
 import { MACHINES_VARIABLE } from "../swarm/cluster/machine-state.ts";
 import { MANAGER_PORT } from "../swarm/cluster/ports.ts";
 import { Dice } from "../swarm/plan/dice.ts";
+import { BulkNode } from "./bulk-node.ts";
 
 const CUTS = budget(4);
 const LONGEST_LIFE_MS = 1200;
@@ -85,6 +87,21 @@ async function startAlone(...flags: string[]): Promise<Site> {
   return { nodes, tables: ["default"], kill: () => cluster.end("SIGKILL"), restart };
 }
 
+/**
+ * Starts a node whose flushes bypass the database's log, so that a kill loses as much of them as a power cut.
+ * With `fillsDisk`, another program takes all free space before each cut.
+ */
+async function startFlushingInBulk(fillsDisk: boolean): Promise<Site> {
+  const cluster = new ProcessCluster();
+  const node = new BulkNode(cluster);
+  const directory = cluster.dataOf("machines");
+  const environment = prepareMachines(directory);
+  const machine = new Machine(directory, "alone");
+  const restart = () => node.start({ environment });
+  const nodes = [{ machine, binlog: join(cluster.dataOf("alone"), "binlog"), port: await restart() }];
+  return { nodes, tables: ["default"], kill: () => node.kill({ fillsDisk }), restart };
+}
+
 /** Runs `pika up` with the default detection time, so that a late node's slots may fail over. */
 async function startLocal(nodeCount: number, tables: Readonly<Record<string, object>>): Promise<Site> {
   const cluster = await LocalClusterProcess.create("power", nodeCount);
@@ -132,6 +149,13 @@ test(`a node without managers loses no acknowledged write (seed ${SEED})`, LIMIT
 test(`the cuts do lose writes of a node with --fsync no (seed ${SEED})`, LIMIT, async () => {
   const faults = await sweep(await startAlone("--fsync", "no"));
   expect(faults).toContainEqual(expect.stringContaining("acknowledged appends are lost"));
+});
+
+test.runIf(canMount()).for([
+  ["", false],
+  [" on a disk that fills up", true],
+] as const)(`flushes in bulk%s lose no acknowledged write (seed ${SEED})`, LIMIT, async ([, fillsDisk]) => {
+  expect(await sweep(await startFlushingInBulk(fillsDisk))).toEqual([]);
 });
 
 const SINGLE = { slots: 4, replicas: 1 };

@@ -35,6 +35,7 @@ func init() {
 	addShape("pages", setPage, renewPage, get)
 	addShape("tags", fillTags, replaceTag, func(c *client, key int64) { c.begin("SMEMBERS", key, 0) })
 	loads["expiring"] = fillWith(func(c *client, key int64) { c.begin("SETEX", key, 2).integer(*ttl).filler(*size) })
+	loads["delete"] = fillWith(func(c *client, key int64) { c.begin("DEL", key, 0) })
 	loads["scan"] = load{connections: 1}
 }
 

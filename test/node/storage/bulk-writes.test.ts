@@ -18,10 +18,11 @@ const KEYS = Array.from({ length: BATCH_COUNT }, (_, batch) => keysOf(batch)).fl
 
 /** The store may not compact, as on a low disk. That must not keep a bulk write from becoming durable. */
 async function openStore(location = join(makeFolder(), "database")) {
-  const store = new NodeStore(createDiskStore(location), { location, onDamage: () => {}, mayCompact: () => false });
+  const disk = createDiskStore(location);
+  const store = new NodeStore(disk, { location, onDamage: () => {}, mayCompact: () => false });
   await store.open();
   onTestFinished(() => store.close().catch(() => undefined));
-  return { store, location };
+  return { store, disk, location };
 }
 
 async function* makeBatches(store: NodeStore, afterBatch: (number: number) => unknown = () => {}) {
@@ -87,6 +88,23 @@ test("the loss of a bulk write is detected", async () => {
   await store.writeBulk(makeBatches(store));
   const copy = copyOf(location);
   truncateSync(manifestOf(copy), size);
+  const failure = await openStore(copy).catch((error: Error) => error.message);
+  expect(failure, "unnoticed loss").toEqual(expect.stringContaining("was synced, but the database ends at batch"));
+});
+
+test("the loss of a bulk write is detected if only its first batches are left", async () => {
+  const { store, disk, location } = await openStore();
+  await putAll(store, [[Buffer.from("before"), Buffer.of(1)]]);
+  let copy = "";
+  // RocksDB may flush a memtable at any time.
+  await store.writeBulk(
+    makeBatches(store, async (number) => {
+      if (number !== BATCH_COUNT - 1) return;
+      await disk.flushMemtable();
+      copy = copyOf(location);
+    }),
+  );
+  cpSync(join(location, LAST_BATCH_FILE), join(copy, LAST_BATCH_FILE));
   const failure = await openStore(copy).catch((error: Error) => error.message);
   expect(failure, "unnoticed loss").toEqual(expect.stringContaining("was synced, but the database ends at batch"));
 });

@@ -6,7 +6,7 @@
  *   STORY=ordered       compares KEYS, SCAN and the range commands with a model, under faults
  *   STORY=warming       warms caches before hand-overs, under faults
  *   STORY=approximate   the warming story with `keyCount: Approximate`, whose counts must become exact
- *   STORY=stubs         the warming story with stubs in every slot, each of which must equal the database when it is used
+ *   STORY=stubs         the warming story with stubs, bulk flushes and kept expiry entries, which are compared with the database
  *   STORY=cuts          checks the replies that clients get behind a lasting network cut
  *
  * STORY=consistent/kill selects one story of a family.

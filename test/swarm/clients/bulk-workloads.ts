@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import { PIECE_BYTES } from "../../../node/commands/multi-slot/paged-value.ts";
 import type { Decoded } from "../../support/clients/reply-decoder.ts";
 import type { RespClient, Words } from "../../support/clients/resp-client.ts";
-import { demand, list, type Place, scan, transact, twinOf, unless, type Workload } from "./workload.ts";
+import { demand, EXPIRY_MS, list, type Place, scan, transact, twinOf, unless, type Workload } from "./workload.ts";
 
 /** One in this many appends is preceded by a large operation. */
 const PERIOD = 40;
@@ -156,4 +156,33 @@ const buffered: Workload = {
   needsMemory: true,
 };
 
-export const BULK_WORKLOADS = { renamed, unread, buffered } as const;
+/** The sessions exceed the smallest cache, so a node makes stubs for them, and keeps their expiry entries. */
+const SESSIONS = { count: 6000, perAppend: 100, bytes: 700 };
+const SESSIONS_SCRIPT = `local n = redis.call('RPUSH', KEYS[1], ARGV[1])
+redis.call('PEXPIRE', KEYS[1], ${EXPIRY_MS})
+for i = (n - 1) * ${SESSIONS.perAppend}, n * ${SESSIONS.perAppend} - 1 do
+  redis.call('SET', KEYS[1] .. ':' .. i % ${SESSIONS.count}, ARGV[1] .. string.rep('s', ${SESSIONS.bytes}), 'PX', ${EXPIRY_MS})
+end
+return n`;
+
+/** Each append refreshes the next sessions in rotation. A session that the list accounts for must have its last value. */
+const sessions: Workload = {
+  async append(connection, { key }, value) {
+    return Number(await connection.ask("EVAL", SESSIONS_SCRIPT, 1, key, value));
+  },
+  readLast: list.readLast,
+  async readAll(connection, place) {
+    const all = await list.readAll(connection, place);
+    const firstAt = Math.max(0, all.length - SESSIONS.count / SESSIONS.perAppend);
+    for (const [at, value] of all.entries().drop(firstAt)) {
+      const numbers = Array.from({ length: SESSIONS.perAppend }, (_, i) => (at * SESSIONS.perAppend + i) % SESSIONS.count);
+      const found = (await connection.ask("MGET", ...numbers.map((number) => `${place.key}:${number}`))) as Decoded[];
+      const wrongCount = found.filter((one) => one !== value + "s".repeat(SESSIONS.bytes)).length;
+      demand(wrongCount === 0, `${wrongCount} sessions lack the value of append ${at + 1}`);
+    }
+    return all;
+  },
+  expires: true,
+};
+
+export const BULK_WORKLOADS = { renamed, unread, buffered, sessions } as const;

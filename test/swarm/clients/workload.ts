@@ -37,6 +37,9 @@ export interface Workload {
   readonly expires?: true;
 }
 
+/** A TTL that is longer than any seed runs, but shorter than the jump that the fault `clock` gives a node's clock. */
+export const EXPIRY_MS = 30 * 60_000;
+
 export const numbers = (reply: Decoded | undefined): number[] => ((reply ?? []) as Decoded[]).map(Number);
 
 export function demand(isRight: boolean, what: string): void {

@@ -55,6 +55,15 @@ test("overwritten passes on a real node, and fails if a deleted string is back",
   await expect(WORKLOADS.overwritten.readAll(client, place)).rejects.toThrow("1 overwritten strings");
 });
 
+test("sessions passes on a real node, and fails if a session is lost", async () => {
+  const client = (await openNode()).client();
+  const place = { ...PLACE, key: "b:{one-sessions-0}" };
+  for (let value = 1; value <= 62; value++) await WORKLOADS.sessions.append(client, place, value);
+  expect(await WORKLOADS.sessions.readAll(client, place)).toHaveLength(62);
+  await client.ask("DEL", `${place.key}:5`);
+  await expect(WORKLOADS.sessions.readAll(client, place)).rejects.toThrow("1 sessions lack the value of append 61");
+});
+
 test("flush-db accepts an approximate DBSIZE that is too high, but none that is too low", async () => {
   const inspect = async (answer: string) =>
     ERRANDS["flush-db"].inspect(await connectTo(answer), { ...PLACE, sizeBytes: 0, isApproximate: true });

@@ -9,12 +9,10 @@ import { ReplyError } from "../../support/clients/resp-client.ts";
 import { BULK_WORKLOADS } from "./bulk-workloads.ts";
 import { COLLECTION_WORKLOADS } from "./collection-workloads.ts";
 import { MODULE_WORKLOADS } from "./module-workloads.ts";
-import { demand, list, numbers, scan, transact, tryTransaction, twinOf, unless, type Workload } from "./workload.ts";
+import { demand, EXPIRY_MS, list, numbers, scan, transact, tryTransaction, twinOf, unless, type Workload } from "./workload.ts";
 
 /** All numbers have this many digits. */
 export const DIGITS = 7;
-/** A TTL that is longer than any seed runs, but shorter than the jump that the fault `clock` gives a node's clock. */
-export const EXPIRY_MS = 30 * 60_000;
 /** A value size at which RocksDB stores the value in a blob file. */
 const LARGE_BYTES = 3000;
 

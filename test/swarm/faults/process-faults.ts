@@ -12,7 +12,7 @@ import {
   whenNodeLosesPower,
   whenNodeStops,
 } from "../checks/promises.ts";
-import { EXPIRY_MS } from "../clients/workloads.ts";
+import { EXPIRY_MS } from "../clients/workload.ts";
 import { numberOf } from "../cluster/ports.ts";
 import {
   allTableSettings,

@@ -1,4 +1,4 @@
-/** Every stub that these tests use is compared with the store. test/sim/stubs/mutants.ts has a bug for each trap. */
+/** Every stub that these tests use is compared with the store. test/sim/engine/stub-mutants.ts has a bug for each trap. */
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
@@ -8,7 +8,6 @@ import { OperatingError } from "../../../../node/base/errors.ts";
 import { recordRange } from "../../../../node/engine/format/key-codec.ts";
 import { RECORD_HASH, writeRecordHeader } from "../../../../node/engine/format/record-format.ts";
 import { type Transaction, View } from "../../../../node/engine/transaction.ts";
-import { MUTANTS, mutate } from "../../../sim/stubs/mutants.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { EngineHarness, type EngineHarnessOptions, SLOT } from "../../../support/storage/engine-harness.ts";
 import { event, expectFullOrClosed, Scenario } from "../../../support/storage/engine-scenario.ts";
@@ -336,8 +335,4 @@ test("with stubs, the engine matches a model through evictions, flushes, refused
     { numRuns: budget(40) },
   );
   expect([counts.found > 200, counts.mismatches]).toEqual([true, 0]);
-});
-
-test("each mutant still fits the source", () => {
-  for (const name of Object.keys(MUTANTS)) expect(mutate(name).size).toBe(1);
 });

@@ -1,13 +1,6 @@
-/** A deliberate bug for each way in which a stub could be wrong. A test of test/node/engine/stubs/stubs.test.ts must find each. */
+/** A deliberate bug for each way in which a stub could be wrong. */
 
-import { present } from "../../../node/base/assert.ts";
-import { type Patch, patchSources } from "../../support/runner/source-patches.ts";
-
-interface Mutant extends Patch {
-  /** A pattern for the name of the test that must fail, and what it must say. */
-  readonly test: string;
-  readonly foundBy: RegExp;
-}
+import { inSuite } from "./mutant.ts";
 
 const WRONG = /wrong stub/;
 const STUBS = "node/engine/stubs/stubs.ts";
@@ -17,7 +10,7 @@ const SPACE = "node/engine/slot-space.ts";
 const FAILED_BATCH = "a failed batch removes";
 const NEEDLESS_READ = { test: "start no read", foundBy: /needless read/ };
 
-export const MUTANTS: Readonly<Record<string, Mutant>> = {
+export const STUB_MUTANTS = inSuite("test/node/engine/stubs/stubs.test.ts", {
   "keep-stub-at-eviction": {
     file: SLOT_STUBS,
     edits: [["part.set(at, probe, 0);", ""]],
@@ -131,9 +124,4 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     test: "raises no alarm",
     foundBy: /false alarm/,
   },
-};
-
-/** Returns the patched source of a mutant, by URL. @throws unless each of its patterns occurs exactly once. */
-export function mutate(name: string): ReadonlyMap<string, string> {
-  return patchSources(name, [present(MUTANTS[name], `a mutant named ${name}`)]);
-}
+});

@@ -1,0 +1,87 @@
+/** A deliberate bug for each way in which a flush without the write-ahead log could lose a write. */
+
+import { inSuite } from "./mutant.ts";
+
+const FLUSHER = "node/engine/flush/flusher.ts";
+const STORE = "node/engine/rocksdb/rocksdb-store.ts";
+const NODE_STORE = "node/storage/node-store.ts";
+const END = 'await opening.thread.call("endBulk", []);';
+const ROLLED_BACK = { test: "rolled back", foundBy: /unsaved batch/ };
+
+const IN_FLUSHER = inSuite("test/node/engine/flush/bulk-job.test.ts", {
+  "bulk-ahead-of-log": {
+    file: FLUSHER,
+    edits: [["await this.#deps.log.syncExecuted(job.filter(", "void (job.filter("]],
+    test: "before the binlog",
+    foundBy: /ahead of the log/,
+  },
+  "bulk-settled-early": {
+    file: FLUSHER,
+    edits: [["return await writeBulkJob(", "for (const part of job) part.space.flushed = part.frozen.record; return await writeBulkJob("]],
+    test: "only at its end",
+    foundBy: /settled early/,
+  },
+  "bulk-on-low-disk": {
+    file: FLUSHER,
+    edits: [["store.memtableBytes) && !isDiskLow?.();\n    let", "store.memtableBytes);\n    let"]],
+    test: "low disk",
+    foundBy: /needless bulk/,
+  },
+  "bulk-stays-visible": { file: FLUSHER, edits: [["await this.#dropUnsaved();", ";"]], ...ROLLED_BACK },
+  "bulk-damage-not-in-doubt": {
+    file: FLUSHER,
+    edits: [["if (this.#isWritingBulk) this.#noteDoubtful(parts);", ""]],
+    ...ROLLED_BACK,
+  },
+  "bulk-failure-reported-as-saved": {
+    file: FLUSHER,
+    edits: [[' || outcome === "full"', ""]],
+    test: "rolled back",
+    foundBy: /instead of rejecting/,
+  },
+});
+
+const IN_STORE = inSuite("test/node/storage/bulk-writes.test.ts", {
+  "bulk-not-flushed": { file: STORE, edits: [[END, ""]], test: "is durable", foundBy: /lost batches/ },
+  "bulk-flush-error-ignored": {
+    file: STORE,
+    edits: [[END, 'await opening.thread.call("flushMemtable", []).catch(() => undefined);']],
+    test: "fills up",
+    foundBy: /lost batches/,
+  },
+  "bulk-beside-other-writes": {
+    file: STORE,
+    edits: [["await this.#commits.run(() =>\n      this.#commitBulk", "await Promise.try(() =>\n      this.#commitBulk"]],
+    test: "not taken for damage",
+    foundBy: /early mark/,
+  },
+  "bulk-without-mark": {
+    file: NODE_STORE,
+    edits: [["marks.write((addMark) => this.#disk.writeBulk(markLast(batches, addMark)))", "this.#disk.writeBulk(batches)"]],
+    test: "is detected",
+    foundBy: /unnoticed loss/,
+  },
+  "bulk-mark-in-first-batch": {
+    file: NODE_STORE,
+    edits: [
+      ["if (last !== undefined) yield last;", "if (last !== undefined) yield last; else addMark(batch);"],
+      ["  addMark(last);\n", ""],
+    ],
+    test: "only its first batches",
+    foundBy: /unnoticed loss/,
+  },
+  "bulk-handle-stays-open": {
+    file: "node/engine/rocksdb/database-host.ts",
+    edits: [["withoutWal.close();", ""]],
+    test: "fills up",
+    foundBy: /still open/,
+  },
+  "bulk-with-wal": {
+    file: "node/engine/rocksdb/database-host.ts",
+    edits: [["disableWAL: true", "disableWAL: false"]],
+    test: "bypasses",
+    foundBy: /written twice/,
+  },
+});
+
+export const BULK_MUTANTS = { ...IN_FLUSHER, ...IN_STORE };
