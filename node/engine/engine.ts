@@ -198,13 +198,7 @@ export class Engine {
     this.#cache = cache;
     this.#reads = reads;
     this.#snapshotDeps = { cache, store, reads: this.#reads, loads: new Map(), fatal: readFailed };
-    const changes: SlotChanges = {
-      switchGeneration: (space) => this.#switchGeneration(space),
-      fail: (error) => {
-        this.flusher.fail(error);
-        throw error;
-      },
-    };
+    const changes = this.#slotChanges();
     this.stubs = cache.stubs;
     this.stubCheck = new StubCheck({
       stubs: cache.stubs,
@@ -243,7 +237,7 @@ export class Engine {
       onDiscarded: () => this.garbage.noteDropped(),
     });
     const background = { store, cache, reads, clock, account, spaces: () => this.#spaces.values(), fatal: readFailed };
-    this.garbage = new GarbageCollector({ ...background, runAlone: (work) => this.flusher.runAlone(work) });
+    this.garbage = new GarbageCollector({ ...background, runAlone: (work) => this.flusher.runStep(work) });
     this.keyspaces = new KeyspaceCollector({
       ...background,
       begin: this.#beginFor("garbage"),
@@ -253,10 +247,25 @@ export class Engine {
     this.expirer = new Expirer({ ...background, begin: this.#beginFor("expiry"), isHeldUp: deps.isHeldUp });
     this.indexes = new IndexSwitch({ store, dirty, pieces: reads.pieces });
     const indexWork = this.#indexWorkDeps(background, deps);
-    this.sweeper = new Sweeper({ ...indexWork, expirer: this.expirer, relief: () => this.flusher.relief() });
+    this.sweeper = new Sweeper({
+      ...indexWork,
+      expirer: this.expirer,
+      runAlone: (work) => this.flusher.runAlone(work),
+      relief: () => this.flusher.relief(),
+    });
     this.indexBuilder = new IndexBuilder({ ...indexWork, pieces: reads.pieces });
     this.indexMerger = new IndexMerger(indexWork);
     this.warmIntake = new WarmIntake({ cache, reads, clock, isServed: deps.isServed ?? (() => false) });
+  }
+
+  #slotChanges(): SlotChanges {
+    return {
+      switchGeneration: (space) => this.#switchGeneration(space),
+      fail: (error) => {
+        this.flusher.fail(error);
+        throw error;
+      },
+    };
   }
 
   /** Returns a `begin` for background work, whose reads are counted for its kind. */
@@ -273,7 +282,7 @@ export class Engine {
     return {
       ...background,
       indexes: this.indexes,
-      runAlone: (work) => this.flusher.runAlone(work),
+      runAlone: (work) => this.flusher.runStep(work),
       write: (batch) => this.flusher.write(batch, { sync: true }),
       isDiskLow: isDiskLow ?? (() => false),
     };

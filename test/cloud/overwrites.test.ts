@@ -30,7 +30,10 @@ test("with stubs, SETEX and DEL read no disk on either replica, and the counts s
     const dropper = Repeater.start(DROP_MS, async () => {
       for (const name of names) await dropCleanPages(join(cluster.dataOf(name), "database"));
     });
-    const { commandCount, seconds } = await sendLoad({ ...cluster.member(leader), directory: cluster.directory }, flags);
+    const { commandCount, seconds } = await sendLoad(
+      { ...cluster.member(leader), directory: cluster.directory },
+      flags,
+    );
     const readBacklog = () => readMetric(cluster.member(follower), "pika_node_replay_backlog_entries");
     await waitFor(async () => (await readBacklog()) === 0, { timeoutMs: 300_000 });
     dropper.stop();

@@ -71,7 +71,12 @@ export class BulkNode {
       this.#disk.makeRoom();
       const { size } = this.#steps;
       const step = this.#step;
-      const isWritten = () => this.#steps.values().filter((one) => one > step).toArray().length > size / 4;
+      const isWritten = () =>
+        this.#steps
+          .values()
+          .filter((one) => one > step)
+          .toArray().length >
+        size / 4;
       await waitFor(isWritten, { ...PATIENT, what: "writes after the full disk" });
     }
     await this.#cluster.end("SIGKILL");

@@ -50,18 +50,22 @@ for (const flags of [[], ["--fsync", "everysec"]]) {
   });
 }
 
-test.runIf(canMount())(`flushes in bulk survive every kill, also on a full disk (seed ${SEED})`, { timeout: hangLimitMs() }, async () => {
-  const random = new Prng(SEED);
-  const node = new BulkNode(new ProcessCluster());
-  const start = () => node.start({ flags: ["--fsync", "everysec"] });
-  await start();
-  for (let kill = 0; kill < KILLS; kill++) {
-    await delay(clock, random.nextBelow(LONGEST_LIFE_MS));
-    await node.kill({ fillsDisk: kill % 2 === 1 });
+test.runIf(canMount())(
+  `flushes in bulk survive every kill, also on a full disk (seed ${SEED})`,
+  { timeout: hangLimitMs() },
+  async () => {
+    const random = new Prng(SEED);
+    const node = new BulkNode(new ProcessCluster());
+    const start = () => node.start({ flags: ["--fsync", "everysec"] });
     await start();
-  }
-  expect(node.checkedCount).toBeGreaterThan(1000);
-});
+    for (let kill = 0; kill < KILLS; kill++) {
+      await delay(clock, random.nextBelow(LONGEST_LIFE_MS));
+      await node.kill({ fillsDisk: kill % 2 === 1 });
+      await start();
+    }
+    expect(node.checkedCount).toBeGreaterThan(1000);
+  },
+);
 
 test(`approximate counts: blind overwrites survive every kill (seed ${SEED})`, { timeout: hangLimitMs() }, async () => {
   const random = new Prng(SEED);

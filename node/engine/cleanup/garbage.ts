@@ -4,6 +4,7 @@
  * It also frees the cache entries of dropped generations.
  * Invariants
  * - The batch that drops a generation or tree writes a mark for it. The mark is deleted last, so the work resumes after a crash.
+ * - A mark counts only if it was read while no flush was running, because a bulk job shows marks that it may still lose.
  * - Dropped data is never read again.
  * - The deletions of generations and of trees do not wait for each other.
  */
@@ -47,7 +48,7 @@ export const COMPACT_FROM_BYTES = 8 * 1024 * 1024;
 const SWEEP_ITEMS = 2048;
 
 export interface GarbageDeps extends BackgroundDeps {
-  /** Runs `work` while no flush is running (`Flusher.runAlone`). */
+  /** Runs `work` while no flush is running (`Flusher.runStep`). */
   readonly runAlone: (work: () => Promise<void>) => Promise<void>;
 }
 
@@ -133,7 +134,13 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
   async #readMarks(): Promise<void> {
     this.#mayHaveGenerations = false;
     this.#hasNewObsolete = false;
-    const marks = await this.read(droppedGenerationRange(), TURN_KEYS, TURN_BYTES);
+    const read = () => this.read(droppedGenerationRange(), TURN_KEYS, TURN_BYTES);
+    let marks = await read();
+    if (marks.length > 0) {
+      await this.deps.runAlone(async () => {
+        marks = await read();
+      });
+    }
     if (marks.length === TURN_KEYS) this.#mayHaveGenerations = true;
     const rankOf = (mark: Buffer): number => (this.#obsolete.has(parseDroppedGenerationKey(mark)) ? 0 : 1);
     this.#generations = this.#intact(marks.map(({ key }) => key)).toSorted((a, b) => rankOf(a) - rankOf(b));
@@ -169,11 +176,14 @@ export class GarbageCollector extends BackgroundRounds<GarbageDeps> {
     const { generation } = space;
     this.pace.chargeTo(space.table);
     space.mayHaveDroppedTrees = false;
-    const found = await this.read(droppedTreeRange(generation, TURN_KEYS), TURN_KEYS, TURN_BYTES);
-    const marks = this.#intact(found.map(({ key }) => key));
-    if (marks.length === 0) return;
+    const read = async (limit: number) =>
+      (await this.read(droppedTreeRange(generation, limit), limit, TURN_BYTES)).map(({ key }) => key);
+    if (this.#intact(await read(this.#damaged.size + 1)).length === 0) return;
     // The batch updates the size in the slot record, so no flush may write that record meanwhile.
     await this.deps.runAlone(async () => {
+      const found = await read(TURN_KEYS);
+      const marks = this.#intact(found);
+      if (marks.length === 0) return;
       let size: SizeChange | undefined;
       const { doneCount, entries } = await this.#deleteMarked(
         marks,

@@ -127,6 +127,8 @@ const ENTRY_LIMIT = { bytesPerEntry: 512, least: 256 * 1024 };
 const RELIEF_BATCHES = 4;
 /** How many copies of a batch the storage engine holds: one in its own write batch, and one in its memtable. */
 const BATCH_COPIES = 2;
+/** The ticks without bulk jobs after each `runStep`. */
+const STEP_PAUSE_TICKS = 2;
 /** The ticks between two attempts to reopen the database after StoreFull. */
 const REOPEN_TICKS = 8;
 /**
@@ -159,12 +161,13 @@ export class Flusher {
   readonly #jobs = new SerialQueue();
   /** How many callers of `#exclusively` are waiting for the current work to end. */
   #waitingCount = 0;
-  /** The promise of the latest batch or bulk job, which may still be running. */
-  #flushing: Promise<unknown> = Promise.resolve();
+  /** Resolves when the running batch ends. A bulk job counts as one batch for each `#batchBytes` that it writes. */
+  #batchEnd: PromiseWithResolvers<void> | undefined;
   #held: SlotSpace[] = [];
   /** The parts of the flush job in progress. */
   #writing: readonly FlushPart[] = [];
   #isWritingBulk = false;
+  #bulkFromTick = 0;
   #reopenAtTick = 0;
   /** The slots whose batch has failed on a full disk since the database was opened, each with that batch's applied index. */
   readonly #doubtful = new Map<SlotSpace, number>();
@@ -235,6 +238,13 @@ export class Flusher {
     await this.#exclusively(async () => {
       if (this.isFull) throw new OperatingError("StoreFull", "the disk is full: the database accepts no writes");
       await work().catch(this.#noteFailedWrite);
+    });
+  }
+
+  /** Like `runAlone`, for work that takes one small step between two jobs. It would starve between bulk jobs, so it prevents them. */
+  runStep(work: () => Promise<void>): Promise<void> {
+    return this.runAlone(work).finally(() => {
+      this.#bulkFromTick = this.#deps.cache.dirty.tick + STEP_PAUSE_TICKS;
     });
   }
 
@@ -347,7 +357,7 @@ export class Flusher {
     for (let count = 0; count < RELIEF_BATCHES; count++) {
       // Wait one turn, so that a flush that is due has started.
       await nextTurn();
-      await this.#flushing;
+      await this.#batchEnd?.promise;
       if (this.#load() < 1 || !(this.#isScheduled || this.#isRunning)) return;
     }
   }
@@ -469,10 +479,13 @@ export class Flusher {
       });
   }
 
+  get #mayWriteBulk(): boolean {
+    const { store, cache, isDiskLow } = this.#deps;
+    return Number.isFinite(store.memtableBytes) && cache.dirty.tick >= this.#bulkFromTick && !isDiskLow?.();
+  }
+
   #jobLimitBytes(): number {
-    const { store, isDiskLow } = this.#deps;
-    const mayBeBulk = Number.isFinite(store.memtableBytes) && !isDiskLow?.();
-    return mayBeBulk ? bulkLimitBytes(store.memtableBytes) : this.#batchBytes;
+    return this.#mayWriteBulk ? bulkLimitBytes(this.#deps.store.memtableBytes) : this.#batchBytes;
   }
 
   /** Freezes the slots that are due, and returns a job of up to about `#jobLimitBytes`. */
@@ -529,15 +542,13 @@ export class Flusher {
    * because the rollback of the refused writes waits in the same queue (`#jobs`).
    */
   async #flushJob(job: readonly FlushPart[]): Promise<JobOutcome> {
-    const { store, isDiskLow } = this.#deps;
     this.#writing = job;
-    this.#isWritingBulk = isBulkJob(job, store.memtableBytes) && !isDiskLow?.();
+    this.#isWritingBulk = this.#mayWriteBulk && isBulkJob(job, this.#deps.store.memtableBytes);
     let outcome: JobOutcome = "written";
     for (const parts of this.#isWritingBulk ? [job] : splitJob(job, this.#batchBytes)) {
       if (outcome === "written") {
-        const flushing = this.#flushParts(parts);
-        this.#flushing = flushing.catch(() => false);
-        outcome = await flushing;
+        this.#beginBatch();
+        outcome = await this.#flushParts(parts).finally(() => this.#batchEnd?.resolve());
       } else this.#thaw(parts);
     }
     this.#writing = [];
@@ -560,7 +571,8 @@ export class Flusher {
       const refused = parts.filter(({ space, frozen }) => space.frozen === frozen);
       this.#thaw(refused);
       this.#refused(error, refused);
-      if (this.#isWritingBulk && (this.isFull || isStoreDamage(error))) await this.#dropUnsaved();
+      if (this.#isWritingBulk && (this.isFull || isStoreDamage(error)))
+        await this.#dropUnsaved().catch((failure: unknown) => this.fail(failure));
       return codeOf(error) === "StoreFull" ? "full" : "refused";
     }
     if (written.parts.length > 0) this.flushCount++;
@@ -582,7 +594,19 @@ export class Flusher {
 
   async #writeBulk(job: readonly FlushPart[]): Promise<WrittenJob> {
     await this.#deps.log.syncExecuted(job.filter(({ frozen }) => !frozen.isAbandoned).map(toApplied));
-    return await writeBulkJob(job, this.#deps, (batch) => this.#makeRoomFor(batch));
+    let sizeBytes = 0;
+    return await writeBulkJob(job, this.#deps, (batch) => {
+      this.#makeRoomFor(batch);
+      sizeBytes += batch.sizeBytes;
+      if (sizeBytes < this.#batchBytes) return;
+      sizeBytes = 0;
+      this.#beginBatch();
+    });
+  }
+
+  #beginBatch(): void {
+    this.#batchEnd?.resolve();
+    this.#batchEnd = Promise.withResolvers();
   }
 
   #thaw(parts: readonly FlushPart[]): void {

@@ -62,6 +62,8 @@ export class ExpiryRefresh {
     // Moving an entry needs the record's expiry. Without a stub, that would cost a read.
     if (space.stubs === undefined || space.stubs.sweepFrom !== undefined || space.isInDoubt || leftMs <= 0)
       return false;
+    // The expirer may already have passed the entry of a hash whose fields expire, and relies on its replacement.
+    if (entry.storedDueMs !== 0 && entry.storedDueMs !== entry.oldEndMs) return false;
     const gainMs = entry.state === OVERLAY_WRITTEN ? entry.dueMs - entry.oldEndMs : -1;
     const balance = space.refreshBalance + (gainMs < 0 ? -BALANCE.penalty : 1);
     space.refreshBalance = Math.max(-BALANCE.limit, Math.min(BALANCE.limit, balance));

@@ -6,6 +6,8 @@ const FLUSHER = "node/engine/flush/flusher.ts";
 const STORE = "node/engine/rocksdb/rocksdb-store.ts";
 const NODE_STORE = "node/storage/node-store.ts";
 const END = 'await opening.thread.call("endBulk", []);';
+const GARBAGE = "node/engine/cleanup/garbage.ts";
+const COLLECTED = { test: "the collector spares", foundBy: /collected too early/ };
 const ROLLED_BACK = { test: "rolled back", foundBy: /unsaved batch/ };
 
 const IN_FLUSHER = inSuite("test/node/engine/flush/bulk-job.test.ts", {
@@ -17,21 +19,46 @@ const IN_FLUSHER = inSuite("test/node/engine/flush/bulk-job.test.ts", {
   },
   "bulk-settled-early": {
     file: FLUSHER,
-    edits: [["return await writeBulkJob(", "for (const part of job) part.space.flushed = part.frozen.record; return await writeBulkJob("]],
+    edits: [
+      [
+        "return await writeBulkJob(",
+        "for (const part of job) part.space.flushed = part.frozen.record; return await writeBulkJob(",
+      ],
+    ],
     test: "only at its end",
     foundBy: /settled early/,
   },
   "bulk-on-low-disk": {
     file: FLUSHER,
-    edits: [["store.memtableBytes) && !isDiskLow?.();\n    let", "store.memtableBytes);\n    let"]],
+    edits: [[" && !isDiskLow?.();", ";"]],
     test: "low disk",
     foundBy: /needless bulk/,
   },
-  "bulk-stays-visible": { file: FLUSHER, edits: [["await this.#dropUnsaved();", ";"]], ...ROLLED_BACK },
+  "bulk-stays-visible": {
+    file: FLUSHER,
+    edits: [["await this.#dropUnsaved()", "await Promise.resolve()"]],
+    ...ROLLED_BACK,
+  },
   "bulk-damage-not-in-doubt": {
     file: FLUSHER,
     edits: [["if (this.#isWritingBulk) this.#noteDoubtful(parts);", ""]],
     ...ROLLED_BACK,
+  },
+  "collect-by-unsaved-tree-mark": {
+    file: GARBAGE,
+    edits: [
+      [
+        "if (this.#intact(await read(this.#damaged.size + 1)).length === 0) return;",
+        "const found = await read(TURN_KEYS);",
+      ],
+      ["      const found = await read(TURN_KEYS);\n      const marks", "const marks"],
+    ],
+    ...COLLECTED,
+  },
+  "collect-by-unsaved-generation-mark": {
+    file: GARBAGE,
+    edits: [["if (marks.length > 0) {", "if (false) {"]],
+    ...COLLECTED,
   },
   "bulk-failure-reported-as-saved": {
     file: FLUSHER,
@@ -51,13 +78,17 @@ const IN_STORE = inSuite("test/node/storage/bulk-writes.test.ts", {
   },
   "bulk-beside-other-writes": {
     file: STORE,
-    edits: [["await this.#commits.run(() =>\n      this.#commitBulk", "await Promise.try(() =>\n      this.#commitBulk"]],
+    edits: [
+      ["await this.#commits.run(() =>\n      this.#commitBulk", "await Promise.try(() =>\n      this.#commitBulk"],
+    ],
     test: "not taken for damage",
     foundBy: /early mark/,
   },
   "bulk-without-mark": {
     file: NODE_STORE,
-    edits: [["marks.write((addMark) => this.#disk.writeBulk(markLast(batches, addMark)))", "this.#disk.writeBulk(batches)"]],
+    edits: [
+      ["marks.write((addMark) => this.#disk.writeBulk(markLast(batches, addMark)))", "this.#disk.writeBulk(batches)"],
+    ],
     test: "is detected",
     foundBy: /unnoticed loss/,
   },

@@ -53,6 +53,12 @@ export const EXPIRY_MUTANTS = inSuite("test/node/engine/transactions/expiry-refr
     test: "move without a read",
     foundBy: LATE,
   },
+  "keep-entry-of-fields": {
+    file: REFRESH,
+    edits: [["entry.storedDueMs !== entry.oldEndMs", "false"]],
+    test: "last expiring field",
+    foundBy: LATE,
+  },
   "keep-without-stubs": {
     file: REFRESH,
     edits: [["space.stubs === undefined || space.stubs.sweepFrom !== undefined || ", ""]],

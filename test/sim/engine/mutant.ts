@@ -9,6 +9,9 @@ export interface Mutant extends Patch {
   readonly foundBy: RegExp;
 }
 
-export function inSuite(suite: string, mutants: Readonly<Record<string, Omit<Mutant, "suite">>>): Record<string, Mutant> {
+export function inSuite(
+  suite: string,
+  mutants: Readonly<Record<string, Omit<Mutant, "suite">>>,
+): Record<string, Mutant> {
   return Object.fromEntries(Object.entries(mutants).map(([name, mutant]) => [name, { ...mutant, suite }]));
 }

@@ -175,7 +175,10 @@ const sessions: Workload = {
     const all = await list.readAll(connection, place);
     const firstAt = Math.max(0, all.length - SESSIONS.count / SESSIONS.perAppend);
     for (const [at, value] of all.entries().drop(firstAt)) {
-      const numbers = Array.from({ length: SESSIONS.perAppend }, (_, i) => (at * SESSIONS.perAppend + i) % SESSIONS.count);
+      const numbers = Array.from(
+        { length: SESSIONS.perAppend },
+        (_, i) => (at * SESSIONS.perAppend + i) % SESSIONS.count,
+      );
       const found = (await connection.ask("MGET", ...numbers.map((number) => `${place.key}:${number}`))) as Decoded[];
       const wrongCount = found.filter((one) => one !== value + "s".repeat(SESSIONS.bytes)).length;
       demand(wrongCount === 0, `${wrongCount} sessions lack the value of append ${at + 1}`);

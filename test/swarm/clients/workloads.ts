@@ -9,7 +9,18 @@ import { ReplyError } from "../../support/clients/resp-client.ts";
 import { BULK_WORKLOADS } from "./bulk-workloads.ts";
 import { COLLECTION_WORKLOADS } from "./collection-workloads.ts";
 import { MODULE_WORKLOADS } from "./module-workloads.ts";
-import { demand, EXPIRY_MS, list, numbers, scan, transact, tryTransaction, twinOf, unless, type Workload } from "./workload.ts";
+import {
+  demand,
+  EXPIRY_MS,
+  list,
+  numbers,
+  scan,
+  transact,
+  tryTransaction,
+  twinOf,
+  unless,
+  type Workload,
+} from "./workload.ts";
 
 /** All numbers have this many digits. */
 export const DIGITS = 7;

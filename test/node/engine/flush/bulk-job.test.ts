@@ -5,11 +5,12 @@ import { expect, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import type { EngineDeps } from "../../../../node/engine/engine.ts";
+import type { Transaction } from "../../../../node/engine/transaction.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { EngineHarness, SLOT } from "../../../support/storage/engine-harness.ts";
 import { event, Scenario } from "../../../support/storage/engine-scenario.ts";
 import { MemoryStore } from "../../../support/storage/memory-store.ts";
-import { replace, sizeOf } from "../../../support/storage/swept-slot.ts";
+import { lookUp, replace, SIZES, sizeOf } from "../../../support/storage/swept-slot.ts";
 
 const SLOTS = [0, 1, 2, 3];
 const KEY_COUNT = 20;
@@ -98,6 +99,61 @@ test("a job that finds the disk too full to reopen the database loses nothing on
   store.losePower();
   const { engine: restarted } = await harness.crash();
   expect(restarted.storedSlots().map(({ record }) => record.keyCount)).toEqual(SLOTS.map(() => KEY_COUNT));
+});
+
+test.each<[string, (tx: Transaction) => void]>([
+  ["tree", (tx) => lookUp(tx, "tree", "header").delete(tx)],
+  ["generation", (tx) => tx.flushAll()],
+])("the collector spares a %s whose mark a failed job has shown", async (_, drop) => {
+  const { harness, engine, store, spaces } = await openDirty({}, 64);
+  const [space = harness.space] = spaces;
+  await harness.runOn(space, (tx) => replace(tx, "tree", { sizeBytes: SIZES.tree }));
+  await engine.flusher.flushAll();
+  await harness.runOn(space, drop);
+  await harness.runOn(space, (tx) => replace(tx, "other"));
+  space.mayHaveDroppedTrees = true;
+  const [isRead, isReopened] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const iterate = store.iterate.bind(store);
+  let collecting: Promise<unknown> | undefined;
+  store.faults.beforeBulkEnd = () => {
+    // The collector reads a mark now, and continues only after the failure.
+    store.iterate = (range) => {
+      const iterator = iterate(range);
+      const next = async (count: number) => {
+        const entries = await iterator.next(count);
+        if (entries.length > 0) isRead.resolve();
+        if (entries.length > 0) await isReopened.promise;
+        return entries;
+      };
+      return { ...iterator, next };
+    };
+    collecting = engine.garbage.runRound();
+    return isRead.promise.then(noRoom);
+  };
+  await expect(engine.flusher.flushAll()).rejects.toMatchObject({ code: "StoreFull" });
+  isReopened.resolve();
+  await collecting;
+  await engine.revert(space);
+  const size = await harness.runOn(space, (tx) => sizeOf(tx, "tree"));
+  expect([size, engine.garbage.deletedCount], "collected too early").toEqual([SIZES.tree, 0]);
+});
+
+test("the node stops if the database cannot be reopened after a failed job", async () => {
+  const { harness, engine, store } = await openDirty({ onUnwritable: () => {} });
+  const damage = new OperatingError("StoreUnreadable", "damaged");
+  Object.assign(store.faults, {
+    beforeBulkEnd: () => Promise.reject(damage),
+    beforeOpen: () => Promise.reject(damage),
+  });
+  await expect(engine.flusher.flushAll()).rejects.toThrow();
+  expect(harness.failures, "hangs").toEqual([damage]);
+});
+
+test("jobs stay small while background work takes a step between them", async () => {
+  const { engine, store } = await openDirty();
+  await engine.flusher.runStep(async () => {});
+  await engine.flusher.flushAll();
+  expect(store.bulkCount, "needless bulk").toBe(0);
 });
 
 test("with bulk jobs, the engine matches a model through refused batches, rollbacks and crashes", async () => {

@@ -77,7 +77,7 @@ test("refreshed sessions keep their entries, which move without a read when they
 test("a key expires on time although its moved entry is not flushed yet, and leaves no entry", async () => {
   const sessions = await Sessions.open();
   await sessions.expireAt(sessions.firstMs + 500);
-  await sessions.listTimes();
+  await sessions.restart();
   await sessions.expireUpTo(sessions.firstMs);
   await sessions.expireUpTo(sessions.firstMs + 500);
   expect(sessions.slot.space.keyCount, "late expiry").toBe(0);
@@ -156,6 +156,25 @@ test.each([
   }
   const entries = await readExpiryIndex(node.disk.store, engine.slot(TABLE, 0)?.generation ?? 0);
   expect(entries, "needlessly kept").toEqual([{ key: "k", timeMs: isKept ? firstMs : firstMs + 1 }]);
+});
+
+test("a hash expires on time after its last expiring field has gone", async () => {
+  const node = await new TestDataPlane(new TestDisk()).lead(1);
+  const { engine } = node.plane;
+  forceStubs(engine);
+  await engine.sweeper.runRound();
+  await node.run(0, "HSET", "h", "a", 1, "b", 2);
+  await node.run(0, "PEXPIRE", "h", TTL_MS);
+  await node.run(0, "HPEXPIRE", "h", 1000, "FIELDS", 1, "a");
+  for (const ms of [1000, TTL_MS]) {
+    await node.endTurn();
+    await node.plane.save();
+    node.clock.jumpWall(ms);
+    await node.run(0, "SET", "tick", ms);
+    await node.endTurn();
+    await engine.expirer.runRound();
+  }
+  expect([engine.expirer.expiredFieldCount, engine.expirer.expiredCount], "late expiry").toEqual([1, 1]);
 });
 
 test("the lag counts only keys that have expired", async () => {

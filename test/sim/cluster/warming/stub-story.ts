@@ -47,7 +47,10 @@ export function setStubStage(world: SimulatedWorld, seed: number) {
 }
 
 function prepare({ node, data }: Machine, world: SimulatedWorld): void {
-  Object.assign(data.disk.store.faults, { memtableBytes: MEMTABLE_BYTES, beforeBulkEnd: async () => world.count(BULK_JOBS) });
+  Object.assign(data.disk.store.faults, {
+    memtableBytes: MEMTABLE_BYTES,
+    beforeBulkEnd: async () => world.count(BULK_JOBS),
+  });
   if (node?.plane === undefined) return;
   const { engine, executors } = node.plane;
   forceStubs(engine);
