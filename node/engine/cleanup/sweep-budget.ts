@@ -22,7 +22,7 @@ const REST_FACTOR = 2;
  * An urgent sweep runs on a saturated disk, where its rate depends on its number of reads. So it reads large pieces of each file.
  * The running sweeps share `allBytes`. A piece is a small share of its slot, because the last one reaches beyond the slot.
  */
-const READ_AHEAD = { mostBytes: 256 * 1024, leastBytes: 32 * 1024, allBytes: 1024 * 1024, slotShare: 1 / 32 };
+const READ_AHEAD = { mostBytes: 1024 * 1024, leastBytes: 32 * 1024, allBytes: 1024 * 1024, slotShare: 1 / 32 };
 
 export interface SweepStep {
   readonly readCount: number;

@@ -16,5 +16,5 @@ test.each([
 
 test("read-ahead shrinks with the slot and with the number of sweeps, until the store's own is enough", () => {
   const kibOf = (slotMib: number, count: number) => (chooseReadAhead(slotMib * 2 ** 20, count) ?? 0) / 1024;
-  expect([kibOf(100, 1), kibOf(2, 1), kibOf(0.5, 1), kibOf(100, 16), kibOf(100, 33)]).toEqual([256, 64, 0, 64, 0]);
+  expect([kibOf(100, 1), kibOf(2, 1), kibOf(0.5, 1), kibOf(100, 16), kibOf(100, 33)]).toEqual([1024, 64, 0, 64, 0]);
 });
