@@ -9,8 +9,8 @@ import { LEVEL_GROWTH, measureDatabaseBytes } from "../support/cloud/disk-use.ts
 import { parseInfoNumber, readMetric } from "../support/cloud/node-figures.ts";
 import { printFigures, scaled, startInCloud } from "../support/cloud/scenario.ts";
 
-/** With this load, the unexpired keys take 150 MB on disk, which is several times the size of the page cache. */
-const LOAD = { seconds: scaled(420), ttl: scaled(120), rate: 4000, gets: 400 };
+/** With this load, the unexpired keys take 130 MB on disk, which is several times the size of the page cache. */
+const LOAD = { seconds: scaled(420), ttl: scaled(120), rate: 3500, gets: 350 };
 const MEMORY_MIB = 256;
 /** On a busier machine, the figures show its lack of CPU, and not the nodes' use of their disks. */
 const MOST_BUSY_SHARE = 0.8;

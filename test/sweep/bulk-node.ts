@@ -60,7 +60,7 @@ export class BulkNode {
   /** Kills the node once it has flushed in bulk since its start. With `fillsDisk`, it first meets a full disk. */
   async kill({ fillsDisk }: { readonly fillsDisk: boolean }): Promise<void> {
     const readLog = () => readFileSync(join(this.#disk.path, "database/LOG"), "latin1");
-    await waitFor(() => readLog().includes("Manual flush start"), { ...PATIENT, what: "a flush in bulk" });
+    await waitFor(() => readLog().includes("Manual Flush"), { ...PATIENT, what: "a flush in bulk" });
     if (fillsDisk) {
       const before = this.#refusalCount;
       const isRefused = () => {
