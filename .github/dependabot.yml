@@ -9,7 +9,7 @@ updates:
     cooldown:
       default-days: 7
     # The first group that matches takes a package. Node and the databases have their own, because we use private parts of
-    # them (docs/decisions/0002-packages.md).
+    # them (docs/decisions/0001-runtime-and-packages.md#packages).
     # Dependabot skips the `npm:` aliases among Node's binaries. test/packaging/node-binaries.test.ts fails until they follow.
     groups:
       node:

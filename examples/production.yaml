@@ -1,6 +1,6 @@
 # A production cluster. Pods of the same role run on different machines, memory is reserved, clients use TLS and passwords,
 # only two namespaces may connect, and the volumes outlive the PikaCluster. All tables are backed up to S3.
-# It needs one machine for each of its six nodes, a bucket, and a certificate with the names of docs/operations/tls.md.
+# It needs one machine for each of its six nodes, a bucket, and a certificate with the names of docs/operations/security.md#tls-for-clients.
 #   kubectl create secret generic main-certificate -n production --from-file=tls.crt --from-file=tls.key --from-file=ca.crt
 #   kubectl create secret generic default-password -n production --from-literal=password="$(openssl rand -hex 24)"
 #   kubectl create secret generic orders-password -n production --from-literal=password="$(openssl rand -hex 24)"

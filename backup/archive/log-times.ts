@@ -1,6 +1,6 @@
 /**
  * Detects wrong clocks around the time to restore, by comparing the times in the log objects' keys with their upload times
- * (docs/decisions/0058-restores-and-clocks.md). This machine's clock is not used.
+ * (docs/decisions/0038-archive.md#restores-and-clocks). This machine's clock is not used.
  * In a copied archive, it takes the upload times from the objects' headers (recorded-times.ts).
  * It also finds later log objects that the restore needs because a node's clock went back.
  */

@@ -1,5 +1,5 @@
 /**
- * Fetches one table's log up to its very last write (docs/decisions/0062-archiving-at-a-stop.md).
+ * Fetches one table's log up to its very last write (docs/decisions/0038-archive.md#archiving-at-a-stop).
  * It polls the leaders, and reads the remaining entries from each node that stops or drops the table.
  * Once all replicas are gone, it extends the window to include the last write.
  *

@@ -1,5 +1,5 @@
 /**
- * The archiver's part in stopping a cluster (docs/decisions/0062-archiving-at-a-stop.md). The archiver reads the last entries of
+ * The archiver's part in stopping a cluster (docs/decisions/0038-archive.md#archiving-at-a-stop). The archiver reads the last entries of
  * each stopping node. If it is asked to stop too, it keeps running until those nodes are gone. Every wait has a limit.
  */
 

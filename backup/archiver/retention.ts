@@ -1,5 +1,5 @@
 /**
- * Chooses the cut-off times of each retention pass (docs/decisions/0058-restores-and-clocks.md).
+ * Chooses the cut-off times of each retention pass (docs/decisions/0038-archive.md#restores-and-clocks).
  * The retention period counts back from the earliest of three clocks: this machine's, the nodes' and the store's.
  * So nothing is deleted early as long as one clock is right.
  */

@@ -1,5 +1,5 @@
 /**
- * Reads a table's changes from its archive, starting at a cursor (docs/decisions/0070-changes.md).
+ * Reads a table's changes from its archive, starting at a cursor (docs/decisions/0038-archive.md#reading-changes).
  *
  * Invariants
  * 1. Every entry after the cursor is yielded, in its slot's order. Otherwise a gap event names the slot.

@@ -1,6 +1,6 @@
 /**
  * Checks that nobody writes to the source during a plain import or an export, both of which read each key only once.
- * The check passes only if the source's counters rule out a write (docs/decisions/0081-evidence-for-imports.md).
+ * The check passes only if the source's counters rule out a write (docs/decisions/0068-imports.md#evidence-for-imports).
  */
 
 import { type Check, checkNone, notMade, PASSED } from "../../node/meta/safety/verdict.ts";

@@ -1,5 +1,5 @@
 /**
- * Loads old log into the window for the readers that wait for it (docs/decisions/0089-reading-old-log.md).
+ * Loads old log into the window for the readers that wait for it (docs/decisions/0020-peer-links.md#reading-old-log).
  * A reader is anything that reads many slots, such as one follower, an archiver or this node's replay. It has a cursor in each.
  *
  * Invariants

@@ -1,5 +1,5 @@
 /**
- * Notices lasting network cuts: of one link, or of this node from the whole cluster (docs/decisions/0090-cuts-and-lossy-links.md).
+ * Notices lasting network cuts: of one link, or of this node from the whole cluster (docs/decisions/0021-who-leads.md#cuts-and-lossy-links).
  * It only reads the results of heartbeats, and sends nothing while the peers answer.
  *
  * Invariants

@@ -1,5 +1,5 @@
 /**
- * Estimates the share of the command thread that each slot takes on its leader (docs/decisions/0065-leaders-by-load.md). Pure.
+ * Estimates the share of the command thread that each slot takes on its leader (docs/decisions/0021-who-leads.md#leaders-by-load). Pure.
  * Commands that may be expensive are timed for their slot. Small commands are only counted, because timing would slow them down.
  * The untimed rest of a table's time is divided equally among the commands that this node executes, forwards or replays.
  */

@@ -1,5 +1,5 @@
 /**
- * The lease rules that nodes and managers share (docs/decisions/0031-leases-and-failover.md).
+ * The lease rules that nodes and managers share (docs/decisions/0021-who-leads.md#leases-and-failover).
  * The code calls a lease vote a grant. Pure.
  * A node may serve its slots while it has a lease vote from the manager, or lease votes from enough other nodes.
  * Before a failover replaces the node, the manager and some nodes must promise to stop voting for it.

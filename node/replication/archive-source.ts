@@ -1,5 +1,5 @@
 /**
- * Serves archivers: sends them log entries on request, and snapshots as base copies (docs/decisions/0038-backup.md).
+ * Serves archivers: sends them log entries on request, and snapshots as base copies (docs/decisions/0038-archive.md#archiver-and-restore).
  *
  * Invariants
  * 1. An archiver is not a replica. No reply, commit, flush or election waits for it.

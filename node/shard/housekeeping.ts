@@ -1,7 +1,7 @@
 /**
  * Counts a slot's housekeeping log entries: no-ops, removals of expired fields, and evictions. An import uses the counts to
  * detect client writes, and takes every uncounted entry for one. So forgetting to count an entry is safe: it only makes the
- * import refuse (docs/decisions/0081-evidence-for-imports.md).
+ * import refuse (docs/decisions/0068-imports.md#evidence-for-imports).
  *
  * Invariant: within a term, the number of client writes (the last index minus these counts) never falls below its value at the
  * end of an earlier turn.

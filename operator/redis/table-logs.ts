@@ -1,4 +1,4 @@
-/** Detects writes to a table by comparing two readings of its log positions (docs/decisions/0081-evidence-for-imports.md). */
+/** Detects writes to a table by comparing two readings of its log positions (docs/decisions/0068-imports.md#evidence-for-imports). */
 
 import { z } from "zod";
 import { type Server, unlessRefused } from "./server.ts";

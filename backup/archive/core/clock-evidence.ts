@@ -1,5 +1,5 @@
 /**
- * Detects wrong clocks from the two times of each log object (docs/decisions/0058-restores-and-clocks.md). Pure.
+ * Detects wrong clocks from the two times of each log object (docs/decisions/0038-archive.md#restores-and-clocks). Pure.
  * The object's key has the nodes' time at which it was built. The store records its upload time by its own clock.
  * An object cannot be uploaded before it is built, and copying the archive only makes the upload time later.
  * So if the key's time is the later one, a clock was wrong.

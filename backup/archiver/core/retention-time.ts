@@ -1,6 +1,6 @@
 /**
  * Decides when old moments leave the windows,
- * and when their objects are deleted (docs/decisions/0058-restores-and-clocks.md). Pure.
+ * and when their objects are deleted (docs/decisions/0038-archive.md#restores-and-clocks). Pure.
  *
  * Invariants
  * 1. A moment's objects stay for GRACE_MS after the moment has left the windows, so that a running restore can finish.

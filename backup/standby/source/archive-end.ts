@@ -1,7 +1,7 @@
 /**
  * Tracks the source's newest log object, and estimates the current time for a delayed standby.
  * The estimate is the earliest of three clocks: this machine's, the source's and the store's.
- * A clock that is ahead therefore cannot shorten the delay (docs/decisions/0058-restores-and-clocks.md).
+ * A clock that is ahead therefore cannot shorten the delay (docs/decisions/0038-archive.md#restores-and-clocks).
  */
 
 import type { Clock } from "../../../node/base/clock.ts";

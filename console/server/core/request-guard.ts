@@ -1,5 +1,5 @@
 /**
- * Decides from a request's headers whether it comes from the console's own page (docs/decisions/0042-console.md). Pure.
+ * Decides from a request's headers whether it comes from the console's own page (docs/decisions/0042-watching-a-cluster.md#the-console). Pure.
  * The Host header may have any port, because an SSH tunnel changes the port.
  * Checking the host name is enough to stop DNS rebinding.
  */

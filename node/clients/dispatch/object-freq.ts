@@ -2,7 +2,7 @@
  * Decides when OBJECT FREQ returns a key's access frequency (as PIKA FREQ does) instead of Redis's error:
  * - in a table with an LFU eviction policy;
  * - directly after a SCAN, so that `redis-cli --hotkeys` works.
- * See docs/decisions/0043-watching-a-cluster.md.
+ * See docs/decisions/0042-watching-a-cluster.md#through-the-managers.
  */
 
 import { commandNamed } from "../../commands/registry.ts";

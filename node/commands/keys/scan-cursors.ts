@@ -1,5 +1,5 @@
 /**
- * The cursors of a SCAN on the ordered index (docs/decisions/0046-ordered-scan-cursors.md).
+ * The cursors of a SCAN on the ordered index (docs/decisions/0045-ordered-keys.md#ordered-scan-cursors).
  * The scan must continue at a key, but a cursor is only a number.
  * So the node that issues a cursor keeps that key in memory, as a "place".
  *

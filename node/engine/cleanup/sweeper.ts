@@ -1,5 +1,5 @@
 /**
- * Decides which slots are swept (slot-sweep.ts), and runs the sweeps within their budget (docs/decisions/0097-sweeps.md).
+ * Decides which slots are swept (slot-sweep.ts), and runs the sweeps within their budget (docs/decisions/0097-overwrites-and-expiry.md#sweeps).
  * - An approximate slot is swept while it has due records, wrong counts, or no filter of its guarded records.
  * - An exact slot is swept only if its expiry is more than BEHIND_MS late, and its due records would cost more to read one by one.
  * - The sweep that makes stubs (stubs/stub-sweep.ts) is urgent, and takes turns with all others together.

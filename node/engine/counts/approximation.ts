@@ -1,5 +1,5 @@
 /**
- * The state of a slot whose table has `keyCount: Approximate` (docs/decisions/0098-approximate-key-counts.md).
+ * The state of a slot whose table has `keyCount: Approximate` (docs/decisions/0097-overwrites-and-expiry.md#approximate-key-counts).
  * A *blind write* replaces an uncached record without reading it, and counts its key as new. A sweep corrects the counts later.
  *
  * Invariants

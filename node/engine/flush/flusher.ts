@@ -8,7 +8,7 @@
  *
  * Invariants
  * - A batch is written only after everything that was executed before the freeze is durable in the log (`LogGate`).
- * - Entries become clean only once their batch is durable (docs/decisions/0010-every-flush-is-synced.md).
+ * - Entries become clean only once their batch is durable (docs/decisions/0010-durable-storage.md#flushes).
  *   A small job syncs each batch. A large one bypasses the database's log, and flushes the memtable (bulk-job.ts).
  * - Only one flush job runs at a time. A slot is in at most one job.
  * - A full disk loses nothing. The unwritten entries become dirty again, and the database is reopened once there is room.

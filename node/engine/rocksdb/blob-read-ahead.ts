@@ -1,5 +1,5 @@
 /**
- * Lets the kernel read ahead in blob files while a scan or a compaction reads them (docs/decisions/0095-read-ahead-of-blob-files.md).
+ * Lets the kernel read ahead in blob files while a scan or a compaction reads them (docs/decisions/0053-disk-reads.md#read-ahead-of-blob-files).
  * RocksDB opens these files for random access, so each value would otherwise cost one disk operation.
  *
  * Invariants

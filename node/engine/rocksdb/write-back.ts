@@ -1,5 +1,5 @@
 /**
- * Syncs the files of a flush or compaction while they grow (docs/decisions/0099-early-write-back.md).
+ * Syncs the files of a flush or compaction while they grow (docs/decisions/0053-disk-reads.md#early-write-back).
  * RocksDB syncs a file only at its end. On a cloud volume, every read then waits behind tens of megabytes of writes.
  *
  * Invariants

@@ -1,5 +1,5 @@
 /**
- * The node's stubs (docs/decisions/0101-stubs.md). A stub is what a write must know of an uncached record: its type, expiry and
+ * The node's stubs (docs/decisions/0097-overwrites-and-expiry.md#stubs). A stub is what a write must know of an uncached record: its type, expiry and
  * length. With it, an exact slot overwrites, deletes and expires the record without reading the disk.
  * A key without a stub is read as usual, so dropping a stub is always safe, and a missing stub never means a missing key.
  *

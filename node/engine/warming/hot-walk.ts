@@ -1,5 +1,5 @@
 /**
- * Reads the cached records of some slots for the warming of another replica, in short steps (docs/decisions/0096-warm-hand-overs.md).
+ * Reads the cached records of some slots for the warming of another replica, in short steps (docs/decisions/0021-who-leads.md#warm-hand-overs).
  * The first pass over the slab returns the recently used records, and the second pass all that the first one has left.
  *
  * Invariants

@@ -1,5 +1,5 @@
 /**
- * Caches the records that a slot's leader has sent, without reading the disk (docs/decisions/0096-warm-hand-overs.md).
+ * Caches the records that a slot's leader has sent, without reading the disk (docs/decisions/0021-who-leads.md#warm-hand-overs).
  * A wrong record would be served, and the next write would store it for good. So a record is cached only if, in that very turn:
  *
  * 1. the leader read it at an entry of this replica's log that is neither before the stored index nor after the applied index;

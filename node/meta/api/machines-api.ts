@@ -1,4 +1,4 @@
-/** The messages of the manager's HTTP API about the machines that nodes run on (docs/operations/moves.md, "Machines and zones"). */
+/** The messages of the manager's HTTP API about the machines that nodes run on (docs/operations/scale.md#replica-placement-and-moves, "Machines and zones"). */
 
 import { z } from "zod";
 import { countSchema, tableNameSchema, zoneSchema } from "../schemas.ts";

@@ -1,6 +1,6 @@
 /**
  * The constants and schema for `failover.replaceAfterSeconds`,
- * which makes the manager replace a node that stays down (docs/decisions/0064-replacing-nodes.md).
+ * which makes the manager replace a node that stays down (docs/decisions/0063-capacity-and-replacement.md#replacing-nodes).
  */
 
 import { z } from "zod";

@@ -1,6 +1,6 @@
 /**
  * The parts of the manager's HTTP API about warming: before a planned hand-over, the leader sends its cached records to the
- * replica that will take over (docs/decisions/0096-warm-hand-overs.md). Orders travel in the replies to heartbeats, and their
+ * replica that will take over (docs/decisions/0021-who-leads.md#warm-hand-overs). Orders travel in the replies to heartbeats, and their
  * progress in heartbeats. Nothing of it is stored.
  */
 

@@ -1,6 +1,6 @@
 /**
  * A node's verdict on the speed of its own disk, and the figures of its peers that it needs for that. Pure.
- * See docs/decisions/0094-stalled-and-slow-disks.md.
+ * See docs/decisions/0021-who-leads.md#stalled-and-slow-disks.
  */
 
 import { z } from "zod";

@@ -1,6 +1,6 @@
 /**
  * Plans for steps that delete, overwrite or promote, and the shared check that refuses evident mistakes
- * (docs/decisions/0077-plans-and-verdicts.md). A promotion only prints its plan.
+ * (docs/decisions/0068-imports.md#plans-and-verdicts). A promotion only prints its plan.
  * A plan holds only observed facts. A field that could not be observed stays undefined, and causes no refusal.
  */
 

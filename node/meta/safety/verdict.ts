@@ -1,5 +1,5 @@
 /**
- * The result of a command that copies data, as a fixed list of checks (docs/decisions/0077-plans-and-verdicts.md).
+ * The result of a command that copies data, as a fixed list of checks (docs/decisions/0068-imports.md#plans-and-verdicts).
  * The command is complete only if every check has passed. A check that could not be made has not passed.
  */
 

@@ -1,4 +1,4 @@
-/** The numbered databases of a table, and what a slot knows of them (docs/decisions/0034-numbered-databases.md). */
+/** The numbered databases of a table, and what a slot knows of them (docs/decisions/0003-keys-and-databases.md#numbered-databases). */
 
 /** Clients can select the databases 0 to DATABASE_COUNT - 1. */
 export const DATABASE_COUNT = 16;

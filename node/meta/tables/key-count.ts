@@ -1,5 +1,5 @@
 /**
- * How a table counts its keys (docs/decisions/0098-approximate-key-counts.md). Pure.
+ * How a table counts its keys (docs/decisions/0097-overwrites-and-expiry.md#approximate-key-counts). Pure.
  * The choice is made when the table is created, and never changes, because it decides how the table's slots are stored.
  */
 

@@ -1,6 +1,6 @@
 /**
  * Decides whose acknowledgements count
- * while a slot moves from the replica `from` to the replica `to` (docs/decisions/0032-moves.md).
+ * while a slot moves from the replica `from` to the replica `to` (docs/decisions/0032-moves.md#adding-and-removing-replicas).
  * Nodes and managers share these rules. Pure. A move has two phases:
  * - Copying: `to` is still a learner. It may be dropped at any time, so its acknowledgements do not count.
  * - Leaving: `to` is in sync, or the move has no `to`. Now `from` is about to be dropped, so its acknowledgements do not count.

@@ -1,5 +1,5 @@
 /**
- * Decides from TCP's retransmissions whether the path to one peer loses packets (docs/decisions/0090-cuts-and-lossy-links.md).
+ * Decides from TCP's retransmissions whether the path to one peer loses packets (docs/decisions/0021-who-leads.md#cuts-and-lossy-links).
  * Pure. Neither a long round trip nor a slow peer causes such retransmissions.
  *
  * Invariants

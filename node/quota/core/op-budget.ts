@@ -1,5 +1,5 @@
 /**
- * Computes how many commands one node may run under a table's `maxOpsPerSecond` (docs/decisions/0040-quotas.md). Pure.
+ * Computes how many commands one node may run under a table's `maxOpsPerSecond` (docs/decisions/0040-quotas.md#shared-use-and-sampled-eviction). Pure.
  *
  * The table has one budget of commands, the balance, of which every node keeps a copy.
  * The balance grows by `limit` per second, and each command on any node reduces it by one.

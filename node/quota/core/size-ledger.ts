@@ -1,6 +1,6 @@
 /**
  * Tracks a table's total size on one node, and decides from it when to evict and
- * when writes wait (docs/decisions/0040-quotas.md). Pure.
+ * when writes wait (docs/decisions/0040-quotas.md#shared-use-and-sampled-eviction). Pure.
  *
  * Invariants
  * 1. Each slot counts once, with its last reported size. So a failover neither doubles nor loses that size.

@@ -1,6 +1,6 @@
 /**
  * Decides when a node in a large cluster may skip a heartbeat
- * or a request for a lease vote on an idle link (docs/decisions/0067-idle-links.md). Pure.
+ * or a request for a lease vote on an idle link (docs/decisions/0020-peer-links.md#idle-links). Pure.
  * Skipping a request can only shorten a lease, so no rule here affects safety. A round is one heartbeat interval (RENEW_MS).
  *
  * Invariant: each link gets a request at least every IDLE_ROUNDS rounds.

@@ -1,6 +1,6 @@
 /**
  * Compares this node's wall clock with its peers' clocks, which arrive in heartbeat replies, and corrects the node's time
- * (docs/decisions/0048-unfit-leaders.md). It needs no manager.
+ * (docs/decisions/0021-who-leads.md#unfit-leaders). It needs no manager.
  *
  * Invariants
  * 1. All nodes of one machine count as one clock. A node that names no machine counts as its own machine.

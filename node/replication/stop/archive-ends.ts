@@ -1,6 +1,6 @@
 /**
  * Gives archivers time to read a log's last entries when this node stops, a table is deleted,
- * or a table's archiving is turned off (docs/decisions/0062-archiving-at-a-stop.md).
+ * or a table's archiving is turned off (docs/decisions/0038-archive.md#archiving-at-a-stop).
  *
  * Invariants
  * 1. The node announces the end of a log as final only after it has stopped acknowledging writes to that log.

@@ -1,7 +1,7 @@
 /**
  * Stores this node's stop records. Each says where a peer's logs ended when that peer stopped cleanly.
  * A local replica whose log ends at the same entry has all of the peer's writes,
- * and may take over from it (docs/decisions/0049-stop-records.md).
+ * and may take over from it (docs/decisions/0021-who-leads.md#stop-records).
  *
  * A record is the file `stop-record.<node id>` in the data directory. Example:
  *   {"startId":"5f0c…","slots":[[1,3,17,0,4,250,305419896]]}

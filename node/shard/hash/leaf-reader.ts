@@ -1,6 +1,6 @@
 /**
  * Reads the leaves of one tree for a walk from left to right, with few disk operations
- * (docs/decisions/0095-read-ahead-of-blob-files.md).
+ * (docs/decisions/0053-disk-reads.md#read-ahead-of-blob-files).
  *
  * Pages are stored in the order of their numbers, which is the order in which they were created. A walk of a hash therefore
  * jumps all over the tree's pages. Once it does, the reader scans these pages in stored order, so that the walk finds them in

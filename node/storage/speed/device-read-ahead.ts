@@ -1,6 +1,6 @@
 /**
  * Finds a read-ahead of the data directory's device that makes scans of blob files wasteful. A process can only switch the kernel's
- * read-ahead on or off, so an administrator has to change its size (docs/decisions/0095-read-ahead-of-blob-files.md).
+ * read-ahead on or off, so an administrator has to change its size (docs/decisions/0053-disk-reads.md#read-ahead-of-blob-files).
  * The size is unknown outside Linux, and for tmpfs, overlayfs, btrfs and ZFS.
  */
 

@@ -1,5 +1,5 @@
 /**
- * Delays planned hand-overs while the leader warms its successor's cache (docs/decisions/0096-warm-hand-overs.md).
+ * Delays planned hand-overs while the leader warms its successor's cache (docs/decisions/0021-who-leads.md#warm-hand-overs).
  * The planners choose a successor as usual, but the choice stays in memory until the warming ends. The next manager chooses again.
  *
  * Invariants:

@@ -1,5 +1,5 @@
 /**
- * Advances running moves through their stages, or rolls them back (docs/decisions/0032-moves.md).
+ * Advances running moves through their stages, or rolls them back (docs/decisions/0032-moves.md#adding-and-removing-replicas).
  * The stages follow from the metadata, so a new leading manager continues the moves.
  * It lacks only the observations kept here in memory, which delays the next stage a little.
  */

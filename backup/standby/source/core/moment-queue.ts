@@ -2,7 +2,7 @@
  * Queues the restorable moments that a standby has not reached yet, and chooses one for the next cut.
  * Each moment is paired with the last log object needed to restore it, normally the first one whose windows include the moment.
  * If a clock went back, a later object can also have entries from before the moment.
- * That object is then used (docs/decisions/0058-restores-and-clocks.md).
+ * That object is then used (docs/decisions/0038-archive.md#restores-and-clocks).
  */
 
 import { momentsOf } from "../../../archive/core/chain.ts";

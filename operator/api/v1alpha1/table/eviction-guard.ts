@@ -1,5 +1,5 @@
 /**
- * Decides whether the user must confirm a quota change that could evict most of a table (decision 56).
+ * Decides whether the user must confirm a quota change that could evict most of a table (docs/decisions/0040-quotas.md#confirming-evictions).
  * Shared by the operator and `pika up`. Pure.
  * Invariants:
  * - A quota that evicts no more than the current quota needs no confirmation.

@@ -1,5 +1,5 @@
 /**
- * Decides the next step in replacing the volumes of the nodes or of etcd (docs/decisions/0085-replacing-volumes.md). Pure.
+ * Decides the next step in replacing the volumes of the nodes or of etcd (docs/decisions/0063-capacity-and-replacement.md#replacing-volumes). Pure.
  * Invariants:
  * - A claim is deleted only after its member has been stored in the PikaCluster's status.
  * - Only one member (a node, or an etcd server) is without its volume at a time.

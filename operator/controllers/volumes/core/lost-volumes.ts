@@ -1,6 +1,6 @@
 /**
  * Finds the pods that may be waiting for a local volume
- * that was lost with its machine (docs/decisions/0064-replacing-nodes.md). Pure.
+ * that was lost with its machine (docs/decisions/0063-capacity-and-replacement.md#replacing-nodes). Pure.
  * Invariant: only local volumes are replaced. A volume is local if every term of its node affinity names specific machines,
  * instead of a whole zone, for example.
  */

@@ -1,5 +1,5 @@
 /**
- * Tracks one node's disk usage, and forecasts when the disk will be full (docs/decisions/0063-automatic-capacity.md). Pure.
+ * Tracks one node's disk usage, and forecasts when the disk will be full (docs/decisions/0063-capacity-and-replacement.md#automatic-capacity). Pure.
  * The trend ignores any interval with a restart, a slot copy, a volume resize or missing reports.
  * The shorter the observed period, the less far the forecast looks ahead.
  * All times are from the manager's monotonic clock.

@@ -1,7 +1,7 @@
 /**
  * Judges how soon a replica could serve as a leader, from the replay backlog that its node reports. Pure.
  * A backlog only ranks successors and delays optional changes. It never makes a replica ineligible in a failover, or out of sync.
- * Only this file compares replay times, and successor-rules.ts says when they matter. See docs/decisions/0088-replay-backlogs.md.
+ * Only this file compares replay times, and successor-rules.ts says when they matter. See docs/decisions/0021-who-leads.md#replay-backlogs.
  */
 
 import { RELIEF_LIMIT_MS } from "../../../../node/meta/api/leadership-api.ts";

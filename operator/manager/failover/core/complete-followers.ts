@@ -1,7 +1,7 @@
 /**
  * Finds the "complete" followers of a leader that is down or cut off: those that have all its acknowledged writes. Pure.
  * A complete follower may take over, no matter how long ago it last heard from the leader.
- * There are three ways to prove completeness (docs/decisions/0049-stop-records.md):
+ * There are three ways to prove completeness (docs/decisions/0021-who-leads.md#stop-records):
  * - the leader's stop record;
  * - membership in the slot's in-sync set;
  * - in a table with `minInSyncReplicas` whose set has no members, the reports of enough replicas.

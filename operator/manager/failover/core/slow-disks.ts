@@ -1,5 +1,5 @@
 /**
- * Decides when slots leave a node whose disk is stalled or slow (docs/decisions/0094-stalled-and-slow-disks.md). Pure.
+ * Decides when slots leave a node whose disk is stalled or slow (docs/decisions/0021-who-leads.md#stalled-and-slow-disks). Pure.
  * Slots leave one node at a time. If several disks are bad, the cause is probably the load or the storage system, and it would
  * follow the slots.
  */

@@ -1,5 +1,5 @@
 /**
- * Balances leaders by load (docs/decisions/0065-leaders-by-load.md). Pure.
+ * Balances leaders by load (docs/decisions/0021-who-leads.md#leaders-by-load). Pure.
  * It keeps the nodes' load history, decides when a balancing step is due, and starts the step's hand-overs.
  * Only the record of those hand-overs, `settings.loadMarks`, is stored for the next manager.
  * Invariant: a step starts only after the same set of nodes has been fit to lead, and has reported its load, for WINDOW_MS.

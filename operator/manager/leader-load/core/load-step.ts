@@ -1,5 +1,5 @@
 /**
- * Chooses one balancing step: the hand-overs that take load off one busy node (docs/decisions/0065-leaders-by-load.md). Pure.
+ * Chooses one balancing step: the hand-overs that take load off one busy node (docs/decisions/0021-who-leads.md#leaders-by-load). Pure.
  * A unit is a slot, or a whole `Together` table. All loads are in percent of one thread.
  *
  * Invariant: each step lowers the peak load of the nodes involved, both on average and in every load sample.

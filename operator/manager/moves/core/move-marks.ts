@@ -1,5 +1,5 @@
 /**
- * Applies the stages of a move to a slot's assignment (docs/decisions/0032-moves.md). Pure.
+ * Applies the stages of a move to a slot's assignment (docs/decisions/0032-moves.md#adding-and-removing-replicas). Pure.
  * Invariant: a replica is dropped at once only if it cannot have acknowledged any write.
  * Every other replica first goes through the `removing` stage, in which the remaining replicas catch up.
  * In that stage, the leader of a synchronous table also has the replica dropped from the in-sync set.

@@ -1,6 +1,6 @@
 /**
  * Plans the moves that satisfy the declared placement and balance the nodes,
- * and lists their blockers (docs/decisions/0032-moves.md). Pure.
+ * and lists their blockers (docs/decisions/0032-moves.md#adding-and-removing-replicas). Pure.
  * A node that is down gets no replicas, and loses replicas only if the desired state requires it.
  */
 

@@ -1,5 +1,5 @@
 /**
- * Replaces nodes that stay down by draining them, and cancels such drains (docs/decisions/0064-replacing-nodes.md). Pure.
+ * Replaces nodes that stay down by draining them, and cancels such drains (docs/decisions/0063-capacity-and-replacement.md#replacing-nodes). Pure.
  *
  * Invariants
  * 1. A drain starts only if other nodes lead all the node's slots, and no node on another machine is missing.

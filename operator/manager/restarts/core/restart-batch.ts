@@ -1,5 +1,5 @@
 /**
- * Chooses the nodes that may restart at the same time as a given first node (docs/decisions/0066-restart-batches.md). Pure.
+ * Chooses the nodes that may restart at the same time as a given first node (docs/decisions/0063-capacity-and-replacement.md#restart-batches). Pure.
  *
  * Invariants of a batch with more than one node
  * 1. No node in the batch shares a slot with another node in the batch, or with a node that is down.

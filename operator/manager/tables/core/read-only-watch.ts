@@ -1,6 +1,6 @@
 /**
  * Confirms that a table's `readOnly` is in force on all nodes,
- * and stores the confirmation. Pure. See docs/decisions/0069-read-only-tables.md.
+ * and stores the confirmation. Pure. See docs/decisions/0068-imports.md#read-only-tables.
  *
  * A confirmation needs two things:
  * 1. Every node with a replica has stored a topology with `readOnly`. Nodes apply a topology before they store it.

@@ -1,4 +1,4 @@
-/** Counts the messages that a node sends while no client does anything (docs/decisions/0067-idle-links.md). */
+/** Counts the messages that a node sends while no client does anything (docs/decisions/0020-peer-links.md#idle-links). */
 
 import { LinkWriter } from "../../../../node/peers/link-writer.ts";
 import { MESSAGES } from "../../../../node/wire/messages.ts";
