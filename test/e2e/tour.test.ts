@@ -8,7 +8,7 @@ import { dirname, join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { DEFAULT_DATA_DIR } from "../../operator/cli/local/state-directory.ts";
 import { startCommand } from "../support/operator/kubectl-plugin.ts";
-import { PATIENT_DETECTION_SECONDS } from "../support/processes/detection.ts";
+import { PAUSED_DETECTION_SECONDS } from "../support/processes/detection.ts";
 import { findPortBase, LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { PIKA, ROOT } from "../support/processes/program.ts";
 import { makeSuiteFolder } from "../support/temporary-folder.ts";
@@ -39,7 +39,7 @@ function patternOf(line: string): RegExp {
 async function paste(commands: string): Promise<string> {
   const adapted = commands
     .replaceAll(/\b92\d\d\b/g, (port) => `${cluster.portBase + Number(port) - PRINTED_PORT_BASE}`)
-    .replace("detectionSeconds: 2}", `detectionSeconds: ${PATIENT_DETECTION_SECONDS}}`);
+    .replace("detectionSeconds: 2}", `detectionSeconds: ${PAUSED_DETECTION_SECONDS}}`);
   const script = `set -e; . ~/variables; cd "$PWD"\n${adapted}export -p > ~/variables`;
   const env = { ...process.env, HOME: home, PATH: `${dirname(process.execPath)}:${process.env.PATH}` };
   const { code, stdout, stderr } = await startCommand(["bash", "-c", script], { cwd: home, env, input: "" }).ended;
@@ -78,6 +78,7 @@ test("every command of the tour works, and prints what the page says", { timeout
   await follow("mkdir");
   await follow("pika up");
   await follow("cat > shop.js");
+  await follow("cat > rush.js");
 
   // Pause the supervisor so that the killed node stays down. Only a failover can then let the application finish.
   const resume = cluster.pause("supervisor");
