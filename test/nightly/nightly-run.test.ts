@@ -36,7 +36,7 @@ test("a run goes on after a failure, and a resumed one repeats only what has not
 });
 
 test("a group selects its parts, and a wrong name or a missing run is refused", () => {
-  expect(selectParts(["apps"])).toEqual(["apps-asynchronous", "apps-consistent", "apps-modules"]);
+  expect(selectParts(["apps"])).toEqual(["apps-default", "apps-consistent", "apps-modules"]);
   expect(() => selectParts(["app"])).toThrow("PARTS names app, but the parts are swarm,");
   expect(() => NightlyRun.resume(makeFolder())).toThrow("no run to resume");
 });

@@ -81,7 +81,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "kube-automatic": long("kube-automatic"),
   prometheus: long("prometheus"),
   flux: long("flux"),
-  "apps-asynchronous": long("apps"),
+  "apps-default": long("apps"),
   "apps-consistent": long("apps", "ARGS=--consistent"),
   // No registry has the specs of node-redis, so those are run by hand.
   "apps-modules": long("module-suites", "ARGS=redis-py redis-om"),
