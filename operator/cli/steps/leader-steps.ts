@@ -8,13 +8,15 @@
 import { delay } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
 import { countOf } from "../../../node/base/text/count-of.ts";
-import type { HandOverReply } from "../../../node/meta/api/leadership-api.ts";
+import type { FailoverReply, HandOverReply } from "../../../node/meta/api/leadership-api.ts";
 import { WARMING_LIMIT_MS, type WarmingProgress } from "../../../node/meta/api/warming-api.ts";
+import type { NodeId } from "../../../node/meta/ids.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
+import { leaderNodeOf } from "../../manager/core/slot-changes.ts";
 import { describeWarming, sampleWarming } from "../../manager/restarts/core/warming-text.ts";
 import { POLL_MS, STEP_TIMEOUT_MS, type StepDeps, untilAnswered } from "./at-epoch.ts";
 
-export type LeaderStepSource = Pick<ManagerClient, "status" | "node" | "failOver" | "handOver">;
+export type LeaderStepSource = Pick<ManagerClient, "status" | "topology" | "node" | "failOver" | "handOver">;
 
 interface FailoverOptions {
   readonly target: Parameters<ManagerClient["failOver"]>[0];
@@ -23,16 +25,29 @@ interface FailoverOptions {
   readonly acceptsDataLoss: boolean;
 }
 
+type FailoverCounts = Pick<FailoverReply, "moved" | "left" | "reason" | "majorities">;
+
+interface TargetState {
+  readonly epoch: number;
+  /** The slot's leader in that epoch. Undefined if it has none, or if the target is a node. */
+  readonly leader?: NodeId | undefined;
+}
+
 /**
  * Runs `pika failover`. Errors of the manager client are passed on.
  * @throws OperatingError `SlotsLeft`, with the manager's reason, if a slot gets no new leader.
  */
 export async function runFailover(source: LeaderStepSource, options: FailoverOptions, deps: StepDeps): Promise<void> {
   const { target, acceptsDataLoss } = options;
-  const { moved, left, reason, majorities } = await untilAnswered(deps, async () => {
+  let first: TargetState | undefined;
+  const { moved, left, reason, majorities } = await untilAnswered<FailoverCounts>(deps, async () => {
     const to = options.to === undefined ? undefined : (await source.node(options.to)).id;
-    const { epoch } = await source.status();
-    return await source.failOver(target, { expectedEpoch: epoch, to, acceptsDataLoss });
+    const now = await readTarget(source, target);
+    first ??= now;
+    // A request can take effect although its manager is replaced before it answers. A retry would then fail over the new leader.
+    const hasMoved = now.leader !== undefined && now.leader !== first.leader && (to ?? now.leader) === now.leader;
+    if (hasMoved) return { moved: 1, left: 0 };
+    return await source.failOver(target, { expectedEpoch: now.epoch, to, acceptsDataLoss });
   });
   const what = (count: number) =>
     "node" in target ? `${countOf(count, "slot")} of ${target.node}` : `slot ${target.table}/${target.slot}`;
@@ -49,6 +64,14 @@ export async function runFailover(source: LeaderStepSource, options: FailoverOpt
     deps.output.line(
       `${"node" in target && !options.to ? "the node leads no slot" : "no slot has to move"}: nothing was changed`,
     );
+}
+
+async function readTarget(source: LeaderStepSource, target: FailoverOptions["target"]): Promise<TargetState> {
+  if ("node" in target) return { epoch: (await source.status()).epoch };
+  const { epoch, tables, assignments } = await source.topology();
+  const table = tables.values().find(({ name }) => name === target.table);
+  const slot = table && assignments.get(table.id)?.[target.slot];
+  return { epoch, leader: slot && leaderNodeOf(slot) };
 }
 
 /**

@@ -10,7 +10,12 @@ import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
  * Runs the command line against a fake manager that gives `replies` in order, and repeats the last one.
  * A string reply is thrown as an error with that code.
  */
-async function run(line: string, ...replies: (object | string)[]) {
+function run(line: string, ...replies: (object | string)[]) {
+  return runWithLeaders(line, ["a"], replies);
+}
+
+/** @param leaders the leader of slot t/3 after each number of requests. The last one stays, and "" is no leader. */
+async function runWithLeaders(line: string, leaders: readonly string[], replies: (object | string)[]) {
   const step = vi.fn(async () => {
     const reply = replies.length > 1 ? replies.shift() : replies[0];
     if (typeof reply === "string") throw new OperatingError(reply, reply);
@@ -18,6 +23,12 @@ async function run(line: string, ...replies: (object | string)[]) {
   });
   const source = {
     status: async () => ({ epoch: step.mock.calls.length }),
+    topology: async () => {
+      const epoch = step.mock.calls.length;
+      const name = leaders[epoch] ?? leaders.at(-1);
+      const slot = { leader: name === "" ? -1 : 0, replicas: [{ node: `id of ${name}` }] };
+      return { epoch, tables: new Map([[1, { id: 1, name: "t" }]]), assignments: new Map([[1, { 3: slot }]]) };
+    },
     node: async (name: string) => ({ id: `id of ${name}`, isAlive: name !== "dead" }),
     failOver: step,
     handOver: step,
@@ -45,6 +56,17 @@ test("`pika failover` retries after ManagerSettling or EpochChanged, and sends t
     { expectedEpoch: 2, to: "id of b", acceptsDataLoss: true },
   );
   expect(said).toEqual({ text: "slot t/3 got a new leader\n", error: "" });
+});
+
+test.each([
+  ["failover t/3", ["a", "b"], 1],
+  ["failover t/3", ["", "b"], 1],
+  ["failover t/3", ["a", ""], 2],
+  ["failover t/3 --to b", ["a", "b"], 1],
+  ["failover t/3 --to c", ["a", "b"], 2],
+])("`pika %s` moves the slot only once if its manager is replaced: leaders %j", async (line, leaders, requestCount) => {
+  const { step, ...said } = await runWithLeaders(line, leaders, ["NoLeader", { moved: 1, left: 0 }]);
+  expect([step.mock.calls.length, said]).toEqual([requestCount, { text: "slot t/3 got a new leader\n", error: "" }]);
 });
 
 test("`failover --accept-data-loss` succeeds if all slots that lost their majority recover, and warns about the remaining slots", async () => {
