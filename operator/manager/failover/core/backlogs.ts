@@ -1,6 +1,6 @@
 /**
  * Judges how soon a replica could serve as a leader, from the replay backlog that its node reports. Pure.
- * A backlog only ranks successors and delays optional changes. It never makes a replica ineligible in a failover, or out of sync.
+ * A long backlog rules out a successor while the leader still runs. It never does once the leader is gone, nor puts it out of sync.
  * Only this file compares replay times, and successor-rules.ts says when they matter. See docs/decisions/0021-who-leads.md#replay-backlogs.
  */
 
