@@ -15,9 +15,13 @@ import { clusterKeyOf, type PlannedTable, type TableContext } from "./context.ts
 import { judgeRefusal } from "./core/plan-table.ts";
 import { type LiveTable, type TablesView, tableNameOf } from "./core/table-observation.ts";
 
-/** Identifies the table to the poller, which tracks each object's last write to the managers. */
+/**
+ * Identifies the table to the poller, which tracks each object's last write to the managers.
+ * All PikaTables of one table count as one caller. Otherwise a successor could still see a table that has just been deleted, and
+ * its request to adopt that table would create one without a password.
+ */
 export function tableCaller(live: LiveTable): Caller {
-  return { cluster: clusterKeyOf(live), object: `PikaTable ${live.metadata.name}` };
+  return { cluster: clusterKeyOf(live), object: `PikaTable ${tableNameOf(live)}` };
 }
 
 /** Returns the leading manager's view of the tables, or the reason why there is none. */

@@ -17,7 +17,7 @@ import { KubeClient } from "../../../../operator/kube/kube-client.ts";
 import { ObjectStore } from "../../../../operator/kube/object-store.ts";
 import { StatusWriter } from "../../../../operator/kube/status-writer.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
-import { leads, NOW_MS, observe } from "../../../support/operator/cluster-observations.ts";
+import { leads, NOW_MS, observe, tableWith } from "../../../support/operator/cluster-observations.ts";
 import { MemoryApi } from "../../../support/operator/memory-api.ts";
 
 const PATH = "/apis/pika.io/v1alpha1/namespaces/team/pikatables/orders";
@@ -90,8 +90,8 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
   };
   const reconciler = new TableReconciler(deps as unknown as ReconcilerDeps);
   /** Reconciles once, advances the clock by the requested requeue delay, and returns that delay. */
-  const step = async (): Promise<number | undefined> => {
-    const { requeueAfterMs } = await reconciler.reconcile("team/orders", new AbortController().signal);
+  const step = async (name = "orders"): Promise<number | undefined> => {
+    const { requeueAfterMs } = await reconciler.reconcile(`team/${name}`, new AbortController().signal);
     clock.advance(requeueAfterMs ?? 0);
     return requeueAfterMs;
   };
@@ -109,7 +109,7 @@ function scene({ metadata = {}, spec = {}, suspend = false, status }: Scene = {}
     api.objects.delete(PATH);
     tables.put(api.put(PATH, { metadata: { ...metadata, uid: "other" }, spec }) as unknown as LiveTable);
   };
-  return { api, clusters, edit, recreate, world, reported, known, events, messages, step, said, now, clock };
+  return { api, tables, clusters, edit, recreate, world, reported, known, events, messages, step, said, now, clock };
 }
 
 test("a PikaTable reports an unexpected error of a step as Failed", async () => {
@@ -292,6 +292,20 @@ describe("a table that is being deleted with its data", () => {
     expect(it.reported).toEqual([]);
     expect(it.events).toEqual(["TableRetained"]);
     expect(it.now()?.metadata.finalizers).toEqual([]);
+  });
+
+  test("is not adopted, without its password, by a PikaTable of another name that follows at once", async () => {
+    const it = scene(ending);
+    const stored = { ...tableWith({ total: 4, withLeader: 4, underReplicated: 0, lost: 0 }), ...mine(it) };
+    it.known.push(stored);
+    await it.step();
+    it.tables.remove(it.now() as LiveTable);
+    const metadata = { namespace: "team", name: "orders-renamed", generation: 1 };
+    const spec = { clusterRef: { name: "demo" }, tableName: "orders", slots: 4 };
+    it.tables.put(it.api.put(`${PATH}-renamed`, { metadata, spec }) as unknown as LiveTable);
+    // The shared poll still lists the table.
+    await it.step("orders-renamed");
+    expect(it.reported).toEqual([expect.stringMatching(/^delete orders/)]);
   });
 
   test("loses its finalizer at once with Retain, even if its spec has unknown fields", async () => {
