@@ -56,8 +56,8 @@ export async function carryOut(action: ReplacementAction, call: ActionCall): Pro
     case "deleteSpareClaim":
       return deleteSpareClaim(action, call);
     case "orphanSet":
-      if (await isSpecCurrent(call)) await guardPods(action.set, call.observation.pods, call);
-      await remove(STATEFUL_SETS, action.set, call);
+      if ((await isSpecCurrent(call)) && (await guardPods(action.set, call.observation.pods, call)))
+        await remove(STATEFUL_SETS, action.set, call);
       return undefined;
   }
 }

@@ -405,7 +405,7 @@ export class FakeKubelet {
 }
 
 function setOf({ metadata }: Pod): string {
-  return metadata.ownerReferences?.[0]?.uid ?? "";
+  return metadata.ownerReferences?.find(({ controller }) => controller)?.uid ?? "";
 }
 
 /**

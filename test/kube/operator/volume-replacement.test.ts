@@ -132,6 +132,15 @@ describe.runIf(hasControlPlane() && hasHelm())("changing volumes", { concurrent:
     await expect(edit(place, REVERT)).rejects.toThrow("storageClassName cannot be changed");
   });
 
+  test("pods go with a PikaCluster that is deleted while their StatefulSet is missing", async () => {
+    const place = await start();
+    await setQuota(place, "sets", { "count/statefulsets.apps": "2" });
+    await edit(place, { nodes: replacing(FAST, "10Gi") });
+    await waitFor(async () => (await place.list("apps/v1", "statefulsets")).length === 2, { timeoutMs: 60_000 });
+    await place.api.delete(place.path(apiVersion, "pikaclusters", "demo"));
+    await vi.waitFor(async () => expect(await place.list("v1", "pods")).toEqual([]), POLLING);
+  });
+
   test("a claim stays until the quotas admit its successor, and a new claim that its pod cannot use is replaced", async () => {
     const place = await start();
     const before = await readState(place);

@@ -256,7 +256,11 @@ function growthOf(observation: ClusterObservation, claim: Claim): object | undef
  * Returns the patch that adds or removes the PikaCluster as the claim's owner, or undefined if nothing changes. With
  * `deletionPolicy: Delete`, ownership lets the garbage collector delete the claims without a finalizer or a running operator.
  */
-export function ownershipOf(live: LiveCluster, { metadata }: Claim, isWanted: boolean): object | undefined {
+export function ownershipOf(
+  live: Pick<LiveCluster, "metadata">,
+  { metadata }: Claim,
+  isWanted: boolean,
+): object | undefined {
   const uid = live.metadata.uid ?? "";
   const present = metadata.ownerReferences ?? [];
   const isOwned = present.some((reference) => reference.uid === uid);
