@@ -6,6 +6,7 @@
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
 import { countOf } from "../../../../node/base/text/count-of.ts";
+import { hasTransition } from "../../../../node/base/transitions.ts";
 import type { PutClusterRequest } from "../../../../node/meta/api/manager-api.ts";
 import { failoverOf } from "../../../api/v1alpha1/cluster/failover.ts";
 import { heldLevelOf } from "../../../api/v1alpha1/cluster/held-level.ts";
@@ -87,7 +88,7 @@ import { judgeMembers, judgeStore, stuckMember } from "./etcd-members.ts";
 import { isServiceExternal, listAnnounced, planExternalAccess } from "./external-addresses.ts";
 import { identify, isBootstrapped } from "./identity.ts";
 import { judgeRebuild } from "./metadata-rebuild.ts";
-import { releaseOf } from "./release.ts";
+import { type Release, releaseOf } from "./release.ts";
 import { withholdReplacement } from "./replacement-field.ts";
 import { findFieldFault, validateCluster } from "./validate-cluster.ts";
 
@@ -453,15 +454,22 @@ function planPasswordOnly({ observation, hashPassword }: PlanInput, clusterId: s
   return { owner, generation, adopt, spec: { ...spec, adminPasswordHashes } };
 }
 
-/** The limit on the feature level. While the PikaTables cannot be read, a limit that they may have caused stays. */
+/**
+ * The limit on the feature level. While the PikaTables cannot be read, a limit that they may have caused stays.
+ * A rollback holds the level too, because the managers would otherwise raise it until the first of them is replaced.
+ */
 function planHeldLevel(
   { spec, optOuts }: ClusterObservation,
   { status, cluster, tables }: LeadingManager,
+  { version }: Release,
 ): ReturnType<typeof heldLevelOf> {
   const held = heldLevelOf(spec);
   const lowered = holdForOptOuts(held, status);
   const mustWait = optOuts ? hasUnstoredOptOut(optOuts, tables) : cluster.spec?.featureLevel === lowered.featureLevel;
-  return mustWait ? lowered : held;
+  const isRollingBack =
+    hasTransition({ featureLevel: status.maxFeatureLevel ?? status.featureLevel }, "synchronousTables") &&
+    !hasTransition({ version }, "synchronousTables");
+  return mustWait || isRollingBack ? lowered : held;
 }
 
 function planDesired(
@@ -484,7 +492,7 @@ function planDesired(
     nodes: wantedNodeCount(observation),
     adminPasswordHashes,
     nodeConfig: { ...liveConfigOf(spec.nodes.config, settings.nodeOptions), ...tlsConfigOf(observation) },
-    ...planHeldLevel(observation, manager),
+    ...planHeldLevel(observation, manager, releaseOf(observation, settings)),
     ...failoverOf(withholdReplacement(observation)),
     ...clusterPlacementOf(spec),
     ...(backup && { backup: { ...dropAbsent({ tables: backup.tables }), expectsHeld: true as const } }),

@@ -464,6 +464,14 @@ test("spec.featureLevel is sent to the managers", () => {
   expect(plan(running({ featureLevel: "7" })).desired?.spec).toMatchObject({ featureLevel: 7 });
 });
 
+test("a rollback holds the feature level until a manager of the earlier version leads", () => {
+  const planLimit = (version: string, maxFeatureLevel: number) => {
+    const manager = leads(3, { featureLevel: 7, maxFeatureLevel });
+    return plan({ ...running({ version }), manager, optOuts: new Set() }).desired?.spec.featureLevel;
+  };
+  expect([planLimit("0.7.0", 8), planLimit("0.7.0", 7), planLimit("0.8.0", 8)]).toEqual([7, undefined, undefined]);
+});
+
 describe("the feature level waits for replication: Asynchronous", () => {
   function planLimit(state: {
     readonly optOuts: readonly string[] | undefined;
