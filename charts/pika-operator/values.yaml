@@ -55,7 +55,7 @@ rbac:
   #   get    all, but it may not list them. It sees a change within 15 s.
   #   named  only those in secretNames. A cluster named c needs c-admin, c-secret, c-ca, c-tls-etcd, c-tls-manager,
   #          c-tls-node, c-tls-operator and, unless its TLS mode is Disabled, c-tls-clients. The certificate that the operator
-  #          issues by default needs c-tls-ca and c-tls-generated. Add c-tls-issued for tls.certManager, each
+  #          issues by default needs c.tls-ca and c-tls-generated. Add c-tls-issued for tls.certManager, each
   #          connectionSecret, and every Secret that a spec names. If one is not listed, the resource reports Forbidden with its name.
   #          A table t with a generated password needs c.t.password and <PikaTable>-connection.
   #          Add c-read-only-token for viewerRoles. Without it, the cluster works and has no such token.

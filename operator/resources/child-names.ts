@@ -203,8 +203,11 @@ export const secretNames = {
   readOnlyToken: (cluster: string) => `${cluster}-read-only-token`,
   /** The internal CA with its key. No pod mounts it. */
   ca: (cluster: string) => `${cluster}-ca`,
-  /** The CA that issues the generated certificate for clients, with its key. It outlives the cluster. No pod mounts it. */
-  clientsCa: (cluster: string) => `${cluster}-tls-ca`,
+  /**
+   * The CA that issues the generated certificate for clients, with its key. It outlives the cluster. No pod mounts it.
+   * With a dash, it would have the name of the internal CA of a cluster `<cluster>-tls`. Names of clusters have no dots.
+   */
+  clientsCa: (cluster: string) => `${cluster}.tls-ca`,
   /** A role's internal certificate, or the generated certificate for clients. */
   certificate: (cluster: string, role: CertificateRole) => `${cluster}-tls-${role}`,
   /** The operator's copy of the last valid certificate that nodes present to clients, and of the CAs that verify clients. */

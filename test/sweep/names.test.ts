@@ -123,7 +123,7 @@ describe.runIf(hasControlPlane())("name collisions and deletions", () => {
       ] as const) {
         for (const { metadata } of await place.list<Owned>(apiVersion, plural)) {
           // These belong to the table, or stay with the volumes.
-          if (metadata.name.startsWith("default-") || metadata.name === "demo-tls-ca") continue;
+          if (metadata.name.startsWith("default-") || metadata.name === "demo.tls-ca") continue;
           expect(metadata.ownerReferences?.map(({ uid }) => uid)).toEqual([again.metadata.uid]);
         }
       }

@@ -132,7 +132,7 @@ function deletion(name: string, loses: NonNullable<Phase["loses"]>): Phase {
       // The table keeps its connection Secret, and the CA for clients stays with the volumes.
       const secrets = (await place.list("v1", "secrets")).map(({ metadata }) => metadata.name);
       const left = secrets.filter((secret) => secret !== "default-connection");
-      if (left.join() !== (loses.includes("volumes") ? "" : "demo-tls-ca")) return false;
+      if (left.join() !== (loses.includes("volumes") ? "" : "demo.tls-ca")) return false;
       return !loses.includes("volumes") || (await hasNone(place, ["v1", "persistentvolumeclaims"]));
     },
   };

@@ -129,7 +129,7 @@ describe.runIf(hasControlPlane() && hasHelm())("Secrets in other namespaces", { 
     // Without its Secret, the operator makes a new CA for clients.
     const { "ca.crt": ca } = await team.read("orders");
     expect(ca).toContain("BEGIN CERTIFICATE");
-    await place.api.delete(place.path("v1", "secrets", "demo-tls-ca"));
+    await place.api.delete(place.path("v1", "secrets", "demo.tls-ca"));
     await expect.poll(async () => (await team.read("orders"))["ca.crt"], { timeout: 60_000 }).not.toBe(ca);
     await becomes(
       async () => (await team.read("orders"))["ca.crt"],

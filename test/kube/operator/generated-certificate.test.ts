@@ -41,14 +41,14 @@ describe.runIf(hasControlPlane())("a cluster without spec.tls", () => {
     const edit = (spec: object) => place.edit("pikaclusters", "demo", { spec });
     await place.apply([pikaCluster("demo", SMALL), ...TABLE]);
     const first = await waitFor(() => readTexts(place, "app"), { timeoutMs: 60_000, what: "the connection Secret" });
-    const ca = (await readTexts(place, "demo-tls-ca"))?.["ca.crt"];
+    const ca = (await readTexts(place, "demo.tls-ca"))?.["ca.crt"];
     const address = `orders:p@demo.${place.namespace}.svc.cluster.local:6379`;
     expect(first).toMatchObject({ uri: `rediss://${address}`, "plain-uri": `redis://${address}`, "ca.crt": ca });
     expect(ca).not.toBe((await readTexts(place, "demo-ca"))?.["ca.crt"]);
     await place.ready("pikaclusters", "demo");
     expect(modesOf(place)).toEqual(["preferred"]);
 
-    const owners = async () => (await readSecret(place, "demo-tls-ca"))?.metadata.ownerReferences?.length ?? 0;
+    const owners = async () => (await readSecret(place, "demo.tls-ca"))?.metadata.ownerReferences?.length ?? 0;
     expect(await owners()).toBe(0);
     await edit({ deletionPolicy: "Delete", tls: { mode: "Required" } });
     await expect.poll(owners, POLL).toBe(1);

@@ -16,7 +16,7 @@ export const READY_REASONS = {
   BackupFailed: "A PikaBackup could not be taken, or is no longer in the archive. Create another one.",
   BackupNotConfigured: "The cluster of a PikaBackup has no `spec.backup`.",
   CertificatesInvalid:
-    "The CA in the Secret `<cluster>-ca` or `<cluster>-tls-ca` is malformed, expired or belongs to another cluster.",
+    "The CA in the Secret `<cluster>-ca` or `<cluster>.tls-ca` is malformed, expired or belongs to another cluster.",
   CertificateNotReady: "cert-manager has not issued the Certificate of `tls.certManager`.",
   CertManagerMissing: "The spec has `tls.certManager`, and cert-manager's CRD is not installed.",
   ClusterNotFound: "The PikaCluster of a table or backup does not exist in the same namespace, or is being deleted.",

@@ -12,7 +12,7 @@ export interface CertificateFacts {
   readonly notAfterMs: number;
 }
 
-/** The state of the CA's Secret, `<cluster>-ca` or `<cluster>-tls-ca`. */
+/** The state of the CA's Secret, `<cluster>-ca` or `<cluster>.tls-ca`. */
 export type CaFacts =
   /** The Secret is missing, or belongs to the cluster and is empty. `version` is the resourceVersion of an empty Secret. */
   | { readonly kind: "Absent"; readonly version: string | undefined }

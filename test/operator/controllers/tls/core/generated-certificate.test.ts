@@ -138,7 +138,7 @@ test("clients get the next CA half a year before it signs", async () => {
 
 test("if the CA's Secret is lost, the certificate stays while clients get a new CA", async () => {
   const before = await settle();
-  lose("demo-tls-ca");
+  lose("demo.tls-ca");
   const after = await settle();
   expect([after.pem, splitPem(after.ca).length, after.ca.includes(before.ca)]).toEqual([before.pem, 2, true]);
 });
@@ -148,9 +148,9 @@ test.each([
   ["without that label is left alone", {}, "FieldConflict"],
 ])("an existing CA %s", async (_what, labels, reason) => {
   const { ca } = await settle();
-  const copy = { ...stored("demo-tls-ca"), metadata: { namespace: "team", name: "demo-tls-ca", labels } };
-  for (const name of ["demo-tls-ca", "demo-tls-generated", "demo-tls-clients"]) lose(name);
-  store.put(api.put(pathOf("demo-tls-ca"), copy));
+  const copy = { ...stored("demo.tls-ca"), metadata: { namespace: "team", name: "demo.tls-ca", labels } };
+  for (const name of ["demo.tls-ca", "demo-tls-generated", "demo-tls-clients"]) lose(name);
+  store.put(api.put(pathOf("demo.tls-ca"), copy));
   if (reason === undefined) return expect((await settle()).ca).toBe(ca);
   const { outcomes, children } = await reconcile({});
   expect([chooseBlocker(outcomes)?.reason, children]).toEqual([reason, []]);
