@@ -82,7 +82,9 @@ function sessionOf(script: CallingScript, { calls, services }: NodeCommandDeps):
     return Promise.resolve(keys);
   };
   const clusterOf = () => createClusterView(calls, () => table, listKeys);
-  const session = new ClientSession(0, { ...services(), clusterOf });
+  // The script's client may be on another machine, and must not see protected tables in SLOWLOG.
+  const isRemote = true;
+  const session = new ClientSession(0, { ...services(), clusterOf }, isRemote);
   session.access.actFor(table, script.caller);
   return session;
 }

@@ -134,6 +134,18 @@ describe("ACL rules grant nothing outside the user's table", () => {
     expect(JSON.stringify([monitor.history, listener.history])).not.toContain("hidden");
   });
 
+  it("a script cannot read the slow log of another table that refuses remote clients", async () => {
+    await start({ server: { slowLogMicros: 0, isProtected: true } });
+    cluster.changeTable("open", { isProtected: true });
+    const local = await cluster.client(0, "AUTH open x", "SET hidden 1");
+    const other = await cluster.client(0, "AUTH orders pw", "SET own 1");
+    const readLog = async (client: typeof local) =>
+      JSON.stringify(await client.call("EVAL return(redis.call('slowlog','get',-1)) 0"));
+    expect(await readLog(local)).toContain("hidden");
+    expect(await readLog(other)).toContain("own");
+    expect(await readLog(other)).not.toContain("hidden");
+  });
+
   it("after RESET or a successful AUTH, the previous user's rules no longer apply, even in scripts", async () => {
     await start();
     const script = "EVAL return(redis.pcall('incr','c')) 1 c";
