@@ -17,7 +17,7 @@ import { DataPlane } from "../../node/data-plane.ts";
 import { RocksStore } from "../../node/engine/rocksdb/rocksdb-store.ts";
 import type { Store } from "../../node/engine/store/store.ts";
 import { type ClusterId, type NodeId, replicaId, type TableId } from "../../node/meta/ids.ts";
-import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
+import { MIN_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { UNMEASURED_MEMORY } from "../../node/resp/working-memory.ts";
 import type { StoredSlot } from "../../node/shard/hash/stored-slot.ts";
 import type { SnapshotEntry, SnapshotSource, SnapshotState } from "../../node/shard/replica/replica-log.ts";
@@ -78,7 +78,8 @@ export class ScratchPlane {
         hashKeyOf: () => hashKey,
         isApproximate: () => isApproximate,
         hasPeers: () => false,
-        level: () => MAX_FEATURE_LEVEL,
+        // Entries replay at their own level. A copy of the slot may go to a cluster that can still be rolled back.
+        level: () => MIN_FEATURE_LEVEL,
       },
       {
         clock,
