@@ -46,6 +46,11 @@ import { noteCall } from "./note-call.ts";
 export const MAX_SPREAD_KEYS = 4096;
 const TOO_MANY_KEYS = `ERR a command over several slots can wait for at most ${MAX_SPREAD_KEYS} keys`;
 const TOO_MANY_LOOKOUTS = `ERR the clients of this node already wait for this table's share of ${MAX_LOOKOUTS} keys in commands over several slots: wait for fewer keys, or give them one {hash tag}`;
+/**
+ * A close looks like a half-close, whose client expects the data that is already there. So the first check of the keys serves
+ * such a client, but only this long after the command began. A slower check, as in a failover, would take a stopped worker's job.
+ */
+const HALF_CLOSED_MS = 100;
 const NO_REPLY: Buffer = Buffer.alloc(0);
 
 type Release = Exclude<Parameters<BlockingCall["unblock"]>[0], "ended">;
@@ -74,6 +79,7 @@ export class SpreadWait {
   #released: Release | undefined;
   /** Whether the client's connection is fully closed, as opposed to half-closed. */
   #isGone = false;
+  #startMs = 0;
   /** The in-flight command that pops or reads from one of the keys. */
   #taking: OpenCall | undefined;
   #timer: Timer | undefined;
@@ -96,6 +102,13 @@ export class SpreadWait {
 
   get blockedCommand(): TableCommand | undefined {
     return this.isBlocked ? this.#what : undefined;
+  }
+
+  /** Whether the client counts as disconnected, so that nothing may be taken for it. */
+  get #hasLeft(): boolean {
+    if (this.#isGone) return true;
+    if (this.#released !== "silently") return false;
+    return this.#state === "woken" || this.#deps.world.clock.monotonicMs() - this.#startMs > HALF_CLOSED_MS;
   }
 
   /** Ends the wait. If a pop in flight returns elements, they still become the reply. */
@@ -157,6 +170,7 @@ export class SpreadWait {
     const timeoutMs = command.timeoutMs?.(argv) ?? 0;
     const positions = findKeyPositions(command.keys, argv) ?? [];
     this.#state = "checking";
+    this.#startMs = this.#deps.world.clock.monotonicMs();
     if (typeof timeoutMs === "string") this.#end(errorReply(timeoutMs));
     else if (positions.length > MAX_SPREAD_KEYS) this.#end(errorReply(TOO_MANY_KEYS));
     else {
@@ -189,7 +203,7 @@ export class SpreadWait {
       for (const { key, reply } of asked) {
         const answer = await reply;
         if (isErrorReply(answer)) return answer;
-        if (this.#isGone) return undefined;
+        if (this.#hasLeft) return undefined;
         const popped = parseReadiness(answer).count > 0 ? await this.#take(split, key) : undefined;
         if (popped !== undefined && !isNilReply(popped)) return popped;
       }
@@ -205,7 +219,7 @@ export class SpreadWait {
     const { command, protocol } = this.#what;
     const answers = await new Parts(world).ask(keys.map((key) => this.#askOf(split, key, "NOW")));
     const refusal = answers.find(isErrorReply);
-    if (refusal !== undefined || this.#isGone) return refusal;
+    if (refusal !== undefined || this.#hasLeft) return refusal;
     const found = answers.map(parseReadiness);
     for (const [i, key] of keys.entries()) key.start = found[i]?.start;
     const ready = keys.filter((_, i) => found[i]?.count !== 0);
@@ -284,10 +298,7 @@ export class SpreadWait {
     this.#taking = undefined;
     if (reply.length === 0 || isNilReply(reply) || isErrorReply(reply)) return reply;
     if (this.#what.command.isWrite) onWritten(key.slot, taking.open.epoch);
-    // If the client has left, push the popped elements back. A client that has only closed its sending side can still get a
-    // reply. It counts as having left only if the elements arrived after its command had blocked.
-    const hasLeft = this.#isGone || (isWoken && this.#released === "silently");
-    if (!hasLeft || split.putBack === undefined) return reply;
+    if (!this.#hasLeft || split.putBack === undefined) return reply;
     await this.#putBack(key, split.putBack(reply));
     return renderShort(2, (nil) => nil.nilArray());
   }

@@ -223,6 +223,40 @@ describe("a blocked pop over several slots", () => {
     },
   );
 
+  it.each([
+    ["blpop b c 0", "rpush c x", "lpop c"],
+    ["bzpopmin b c 0", "zadd c 1 x", "zmpop 1 c min"],
+    [
+      "xreadgroup group g ann noack block 0 streams {b}s {c}s > >",
+      "xadd {c}s 1 f v",
+      "xreadgroup group g bob streams {c}s >",
+    ],
+  ])("takes nothing for a client that left while a leader was out of reach: %s", async (pop, push, take) => {
+    const writer = await start();
+    for (const key of ["{b}s", "{c}s"]) await run(writer, `xgroup create ${key} g $ mkstream`);
+    const waiter = await slots.harness.client(0);
+    slots.harness.links.disconnect();
+    waiter.send(command(...pop.split(" ")));
+    await waitFor(() => blockedCount(0) === 1);
+    slots.clock.advance(200);
+    waiter.socket.end();
+    // The node handles the close before it answers a client that connects later.
+    await connect(0).ping();
+    await run(writer, push);
+    await slots.harness.links.connect();
+    await waiter.closed();
+    expect(waiter.received).toBe("");
+    expect(await run(writer, take)).not.toBeNull();
+  });
+
+  it("still answers a client that half-closes its connection right after the command", async () => {
+    const writer = await start();
+    await run(writer, "rpush c x");
+    const client = await slots.harness.client(0);
+    client.socket.end(command("blpop", "b", "c", 0));
+    await client.expect(texts("c", "x"));
+  });
+
   it("has its connection closed if a broken link leaves it unknown whether an element was popped", async () => {
     const writer = await start();
     const waiter = await wait("blpop b c 0");
