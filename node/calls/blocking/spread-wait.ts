@@ -49,6 +49,7 @@ const TOO_MANY_LOOKOUTS = `ERR the clients of this node already wait for this ta
 /**
  * A close looks like a half-close, whose client expects the data that is already there. So the first check of the keys serves
  * such a client, but only this long after the command began. A slower check, as in a failover, would take a stopped worker's job.
+ * If more commands follow, they would be dropped too, so the limit is `UNBLOCK_WAIT_MS`, as for a pop on one slot.
  */
 const HALF_CLOSED_MS = 100;
 const NO_REPLY: Buffer = Buffer.alloc(0);
@@ -80,6 +81,8 @@ export class SpreadWait {
   /** Whether the client's connection is fully closed, as opposed to half-closed. */
   #isGone = false;
   #startMs = 0;
+  /** How long after its start the command still serves its client, once that has closed its sending side. */
+  #graceMs = Number.POSITIVE_INFINITY;
   /** The in-flight command that pops or reads from one of the keys. */
   #taking: OpenCall | undefined;
   #timer: Timer | undefined;
@@ -106,14 +109,15 @@ export class SpreadWait {
 
   /** Whether the client counts as disconnected, so that nothing may be taken for it. */
   get #hasLeft(): boolean {
-    if (this.#isGone) return true;
-    if (this.#released !== "silently") return false;
-    return this.#state === "woken" || this.#deps.world.clock.monotonicMs() - this.#startMs > HALF_CLOSED_MS;
+    if (this.#isGone || (this.#state === "woken" && this.#released === "silently")) return true;
+    return this.#deps.world.clock.monotonicMs() - this.#startMs > this.#graceMs;
   }
 
   /** Ends the wait. If a pop in flight returns elements, they still become the reply. */
   unblock(given: Release | "ended"): void {
     if (!this.isBlocked) return;
+    if (given === "silently") this.#graceMs = HALF_CLOSED_MS;
+    else if (given === "ended") this.#graceMs = Math.min(this.#graceMs, UNBLOCK_WAIT_MS);
     // `ended` means that the client has closed its sending side. If the first check of the keys is still running (no
     // `#finalCheck` yet), the client gets the data that this check finds. It never gets data that arrives later.
     const ending = this.#finalCheck === undefined ? "timeout" : "silently";

@@ -225,6 +225,7 @@ describe("a blocked pop over several slots", () => {
 
   it.each([
     ["blpop b c 0", "rpush c x", "lpop c"],
+    ["blpop b c 0; quit", "rpush c x", "lpop c"],
     ["bzpopmin b c 0", "zadd c 1 x", "zmpop 1 c min"],
     [
       "xreadgroup group g ann noack block 0 streams {b}s {c}s > >",
@@ -236,9 +237,10 @@ describe("a blocked pop over several slots", () => {
     for (const key of ["{b}s", "{c}s"]) await run(writer, `xgroup create ${key} g $ mkstream`);
     const waiter = await slots.harness.client(0);
     slots.harness.links.disconnect();
-    waiter.send(command(...pop.split(" ")));
+    const lines = pop.split("; ");
+    waiter.send(lines.map((line) => command(...line.split(" "))).join(""));
     await waitFor(() => blockedCount(0) === 1);
-    slots.clock.advance(200);
+    slots.clock.advance(lines.length > 1 ? 1100 : 200);
     waiter.socket.end();
     // The node handles the close before it answers a client that connects later.
     await connect(0).ping();
