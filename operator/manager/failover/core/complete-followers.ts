@@ -115,8 +115,13 @@ function hasStopRecord(
  */
 export function judgeCover(state: ClusterState, witnesses: Witnesses): (placed: PlacedSlot) => boolean {
   return (placed) => {
-    const { length } = findCompleteFollowers(state, placed, witnesses);
-    const needsAll = wantsTogether(state, placed.table) && !hasSetMembers(placed.slot);
-    return length > 0 && (!needsAll || length === placed.slot.replicas.length - 1);
+    const { table, slot } = placed;
+    const complete = findCompleteFollowers(state, placed, witnesses);
+    if (hasSetMembers(slot)) {
+      // Retiring leaves the slot without a leader, and a follower outside the set then needs every member's stop record.
+      const heirs = findCompleteInSet(state, { ...slot, leader: -1 }, witnesses.view);
+      return complete.some((replica) => heirs.includes(replica));
+    }
+    return complete.length > 0 && (!wantsTogether(state, table) || complete.length === slot.replicas.length - 1);
   };
 }

@@ -222,6 +222,29 @@ describe("a follower outside the in-sync set", () => {
   );
 });
 
+test("a leader is not retired for a follower that would then need the stop record of another member", () => {
+  const nonMember = nodeIdOf(2);
+  const scene: Scene = {
+    table: { replicas: 3 },
+    evidence: "record",
+    down: 1,
+    change: (state) =>
+      changeSlots(
+        state,
+        findSlots(state, () => true),
+        ({ slot }) => markReplicas(slot, ({ node }) => (node === nonMember ? undefined : "member")),
+      ),
+  };
+  const { state, view } = setUp(scene);
+  const led = findSlots(state, (slot) => slot.replicas[slot.leader]?.node === ABSENT);
+  expect(led.map(({ slot }) => findCompleteInSet(state, slot, view).some(({ node }) => node === nonMember))).toEqual([
+    true,
+    true,
+  ]);
+  expect(led.map(judgeCover(state, { view, isPresent: view.isAlive }))).toEqual([false, false]);
+  expect(refusalOf(scene)).toContain("start or repair demo-nodes-1");
+});
+
 test("no set member takes over while a live node has a topology that the metadata lacks", () => {
   const { state, view } = setUp({
     change: (placed) =>
