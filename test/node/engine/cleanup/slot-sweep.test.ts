@@ -55,6 +55,19 @@ class Story {
     this.sweptCount = Math.max(this.sweptCount, slot.engine.sweeper.readCount);
   }
 
+  /** Empties the cache, and lets the stored keys expire. Expiry is then so far behind that an exact slot is swept too. */
+  async fallBehind(): Promise<void> {
+    for (let count = 0; count < 20; count++) await this.#transact();
+    await this.finishJobs();
+    await this.slot.restart();
+    this.slowDown();
+    // The lag is unknown until the expirer has found the first expiry.
+    this.slot.pass(0);
+    await this.slot.engine.expirer.runRound();
+    this.slot.pass(40_000);
+    this.#start("sweep", () => this.slot.sweep(1000));
+  }
+
   /** Makes database reads and writes take a few event-loop iterations, so that they overlap with commands. */
   slowDown(): void {
     const wait = async () => {
@@ -132,7 +145,7 @@ test.each([
     const slot = await SweptSlot.open({ isApproximate, engine: { cacheBytes: 96 * 1024 } });
     const story = new Story(slot, seed);
     story.slowDown();
-    for (let step = 0; step < STEPS; step++) await story.step();
+    for (let step = 0; step < STEPS; step++) await (step % 100 === 50 ? story.fallBehind() : story.step());
     await story.finishJobs();
     slot.pass(30_000);
     await slot.settle();
