@@ -85,10 +85,8 @@ describe.runIf(hasControlPlane() && hasHelm())(
 
     test("reports in a table's status that its Secret is not listed in `rbac.secretNames`, and recovers once that is fixed", async () => {
       const place = await ground.place();
-      const own = ["demo-admin", "demo-secret", "demo-ca"];
-      const roles = ["node", "manager", "etcd", "operator", "ca", "generated", "clients"].map(
-        (role) => `demo-tls-${role}`,
-      );
+      const own = ["demo-admin", "demo-secret", "demo-ca", "demo.tls-ca"];
+      const roles = ["node", "manager", "etcd", "operator", "generated", "clients"].map((role) => `demo-tls-${role}`);
       const values = { "rbac.secrets": "named", "rbac.secretNames": [...own, ...roles] };
       const account = await OperatorAccount.create(place, { values });
       await start(place, account);
