@@ -26,7 +26,10 @@ export function zoneLines(source: ZoneSource): Readonly<Record<string, string>> 
 /**
  * Returns the CONFIG parameter `availability-zone`.
  * It is read-only, because it must stay equal to the zone by which replicas are placed.
+ * Setting its present value succeeds, so that a tool can write back what CONFIG GET gave it.
  */
 export function zoneParameter(source: ZoneSource): Parameter {
-  return { name: "availability-zone", value: "", read: () => zoneOf(source), kind: "text", isFixed: true };
+  const read = () => zoneOf(source);
+  const check = (value: string) => (value === read() ? undefined : "can't set immutable config");
+  return { name: "availability-zone", value: "", read, kind: "text", check };
 }

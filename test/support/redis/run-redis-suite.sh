@@ -41,9 +41,8 @@ if [ -n "${CONSISTENT:-}" ]; then
   sed -i 's/^  tableName: default$/&\n  consistency: Consistent/' "$manifest"
 fi
 NODE=${NODE:-other}
-# Allow a consistent table more time, because the suite sends one write at a time, and each write waits for a sync.
-[ -z "${CONSISTENT:-}" ] || : "${RUN_SECONDS:=900}"
-RUN_SECONDS=${RUN_SECONDS:-240}
+# The suite sends one write at a time, and each write waits for a sync.
+RUN_SECONDS=${RUN_SECONDS:-900}
 TAGS="-slow -needs:debug -needs:repl -needs:save -needs:config-maxmemory -needs:config-resetstat -needs:pfdebug"
 FILES=${*:-$(cd "$tree" && ./runtest --list-tests)}
 

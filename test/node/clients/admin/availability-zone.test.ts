@@ -20,3 +20,13 @@ test("INFO, HELLO and CONFIG GET show the availability zone only once the node k
   zone = "a\r\nrole:slave";
   expect((await ask()).info).toBe("availability_zone:a  role:slave");
 });
+
+test("CONFIG SET accepts the node's own zone, and no other", async () => {
+  const client = await (await openHarness({ zone: () => "eu-1a" })).client();
+  await client.send("CONFIG SET availability-zone eu-1a\r\n").expect("+OK\r\n");
+  await client
+    .send("CONFIG SET availability-zone eu-1b\r\n")
+    .expect(
+      "-ERR CONFIG SET failed (possibly related to argument 'availability-zone') - can't set immutable config\r\n",
+    );
+});
