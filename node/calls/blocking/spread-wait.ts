@@ -47,9 +47,9 @@ export const MAX_SPREAD_KEYS = 4096;
 const TOO_MANY_KEYS = `ERR a command over several slots can wait for at most ${MAX_SPREAD_KEYS} keys`;
 const TOO_MANY_LOOKOUTS = `ERR the clients of this node already wait for this table's share of ${MAX_LOOKOUTS} keys in commands over several slots: wait for fewer keys, or give them one {hash tag}`;
 /**
- * A close looks like a half-close, whose client expects the data that is already there. So the first check of the keys serves
- * such a client, but only this long after the command began. A slower check, as in a failover, would take a stopped worker's job.
- * If more commands follow, they would be dropped too, so the limit is `UNBLOCK_WAIT_MS`, as for a pop on one slot.
+ * How long after its start a command still serves a client that has stopped sending. That client may only have half-closed.
+ * Without a limit, a check of the keys that waits out a failover would take a job for a worker that has stopped.
+ * If more commands follow, the limit is `UNBLOCK_WAIT_MS`, because they are dropped with the pop.
  */
 const HALF_CLOSED_MS = 100;
 const NO_REPLY: Buffer = Buffer.alloc(0);
@@ -119,7 +119,7 @@ export class SpreadWait {
     if (given === "silently") this.#graceMs = HALF_CLOSED_MS;
     else if (given === "ended") this.#graceMs = Math.min(this.#graceMs, UNBLOCK_WAIT_MS);
     // `ended` means that the client has closed its sending side. If the first check of the keys is still running (no
-    // `#finalCheck` yet), the client gets the data that this check finds. It never gets data that arrives later.
+    // `#finalCheck` yet), the client gets the data that this check finds within `#graceMs`, and no later data.
     const ending = this.#finalCheck === undefined ? "timeout" : "silently";
     const how = given === "ended" ? ending : given;
     // Once the wait is ending, ignore further requests to end it, unless the client has left.
