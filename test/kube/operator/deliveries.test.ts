@@ -104,7 +104,7 @@ describe.runIf(hasControlPlane() && hasHelm())("Secrets in other namespaces", { 
       pikaTable("orders", { slots: 1, deliverTo, users }),
     ]);
     await place.ready("pikatables", "orders");
-    expect(await untilDelivery(place, "SecretNotFound")).toContain(`${FROM}=${place.namespace}/demo/orders/reader`);
+    expect(await untilDelivery(place, "NotRequested")).toContain(`${FROM}=${place.namespace}/demo/orders/reader`);
     expect(operator.writes().filter((write) => write.includes(team.namespace))).toEqual([]);
 
     await team.ask("orders", "orders", { own: "1" });

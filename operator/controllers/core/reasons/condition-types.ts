@@ -370,8 +370,8 @@ const ROWS = {
       NetworkPolicyUnchecked:
         "True. Every Secret is filled, but `networkPolicy.clients` may exclude a namespace. It depends on an `ipBlock`, or on labels that the operator may not read.",
       Pending: "False. The cluster does not have the password yet, or the operator is about to write the Secret.",
-      SecretNotFound: "False. The team has not created its Secret.",
-      NotRequested: "False. The Secret's annotation `pika.io/connection-from` is missing, or names another login.",
+      NotRequested:
+        "False. The team has not created its Secret, or the Secret's annotation `pika.io/connection-from` is missing or names another login.",
       PasswordNotShared:
         "False. The password's own Secret lacks the annotation `pika.io/password-of` for this table, or is one of the cluster's credentials.",
       FieldConflict: "False. The team has put keys of the same names into its Secret. The other keys are filled.",

@@ -31,15 +31,14 @@ export function isFilledFrom(secret: TeamSecret | undefined, source: string): bo
   return secret !== undefined && receiptOf(secret)?.from === source;
 }
 
-/** Says what the team still has to do to ask for the login `source`. The message never quotes the team's Secret. */
+/**
+ * Says what the team still has to do to ask for the login `source`.
+ * Whoever edits a PikaTable can list any Secret of any namespace, so the fault must not even show whether the Secret exists.
+ */
 export function findConsentFault(secret: TeamSecret | undefined, source: string): Why | undefined {
-  const annotation = `${CONNECTION_FROM}=${source}`;
-  if (!secret) {
-    const message = `the Secret does not exist: create it empty, with the annotation ${annotation}`;
-    return { reason: "SecretNotFound", message };
-  }
-  if (secret.metadata.annotations?.[CONNECTION_FROM] === source) return undefined;
-  return { reason: "NotRequested", message: `the Secret does not have the annotation ${annotation}` };
+  if (secret?.metadata.annotations?.[CONNECTION_FROM] === source) return undefined;
+  const message = `the Secret is missing or does not ask for this login: create it empty if necessary, and give it the annotation ${CONNECTION_FROM}=${source}`;
+  return { reason: "NotRequested", message };
 }
 
 /** Returns the changes that remove the login `source`. There are none if the Secret holds another login, or no login. */

@@ -2,7 +2,11 @@
 
 import { expect, test } from "vitest";
 import { planDelivery } from "../../../../../operator/controllers/delivery/core/plan-delivery.ts";
-import { planEmptying, type SecretChanges } from "../../../../../operator/controllers/delivery/core/team-secret.ts";
+import {
+  findConsentFault,
+  planEmptying,
+  type SecretChanges,
+} from "../../../../../operator/controllers/delivery/core/team-secret.ts";
 import type { Login } from "../../../../../operator/controllers/table/core/plan-binding.ts";
 import type { TableObservation } from "../../../../../operator/controllers/table/core/table-observation.ts";
 import { seeTable } from "../../../../support/operator/table-observations.ts";
@@ -35,6 +39,14 @@ function deliver({ texts = {}, source = SOURCE, ca, owners = "demo/orders", ...o
 }
 
 const empty = (texts: Texts, source = SOURCE) => apply(texts, planEmptying({ metadata: {}, texts }, source));
+
+test("a table's editor cannot tell a missing Secret from one that does not ask for the login", () => {
+  const missing = findConsentFault(undefined, SOURCE);
+  expect(missing).toEqual({ reason: "NotRequested", message: expect.stringContaining(`connection-from=${SOURCE}`) });
+  for (const annotations of [{}, { "pika.io/connection-from": "team/demo/other" }]) {
+    expect(findConsentFault({ metadata: { annotations }, texts: {} }, SOURCE)).toEqual(missing);
+  }
+});
 
 test("a filled Secret is not written again, and an edited value is repaired", () => {
   const { texts, fault } = deliver();
