@@ -64,9 +64,14 @@ export interface ClusterObject extends NamedObject {
 
 /** A PikaTable or a PikaBackup. */
 export interface MemberObject extends NamedObject {
-  readonly spec: Omit<DeclaredTable, "name"> & PasswordHolder["spec"] & { readonly replicaOf?: object };
-  readonly status?: NonNullable<WithConditions["status"] & PasswordHolder["status"]>;
+  readonly spec: Omit<DeclaredTable, "name" | "users"> &
+    PasswordHolder["spec"] & { readonly replicaOf?: object; readonly users?: readonly MemberUser[] };
+  readonly status?: NonNullable<WithConditions["status"] & PasswordHolder["status"]> & {
+    readonly binding?: { readonly name?: string };
+  };
 }
+
+type MemberUser = NonNullable<DeclaredTable["users"]>[number] & { readonly connectionSecret?: string };
 
 export interface ContainerStatus {
   readonly name: string;
@@ -112,6 +117,11 @@ export function describeCondition(condition: Condition | undefined): string {
 
 export function tableNameOf({ metadata, spec }: MemberObject): string {
   return spec.tableName || metadata.name;
+}
+
+/** The name of the connection Secret of a table's user, or of the table itself. Undefined if that login has none. */
+export function connectionSecretOf({ spec, status }: MemberObject, user: string | undefined): string | undefined {
+  return user === undefined ? status?.binding?.name : spec.users?.find(({ name }) => name === user)?.connectionSecret;
 }
 
 export function roleOf({ metadata }: NamedObject): string {

@@ -10,13 +10,7 @@ import { readPasswords, type SecretKeyRef } from "../api/v1alpha1/passwords.ts";
 import { effectivePasswordRef, PASSWORD_UNKNOWN } from "../api/v1alpha1/table/password-ref.ts";
 import type { ClusterDescription, FoundCluster, TableAccess, TableLogin } from "../cli/cluster-finder.ts";
 import type { LogSource } from "../cli/logs/log-source.ts";
-import {
-  ANY_PASSWORD,
-  type ChosenLogin,
-  chooseLogin,
-  chooseTls,
-  type ServedCertificate,
-} from "../cli/prompt/table-login.ts";
+import { ANY_PASSWORD, type ChosenLogin, chooseLogin, chooseTls } from "../cli/prompt/table-login.ts";
 import type { ReportPart } from "../cli/report/report-part.ts";
 import { makeFinding } from "../diagnosis/finding.ts";
 import { ManagerClient } from "../manager/api/client.ts";
@@ -27,6 +21,7 @@ import type { ClusterLink } from "./cluster-link.ts";
 import {
   type ClusterObject,
   conditionOf,
+  connectionSecretOf,
   listClusterFindings,
   type Pod,
   rankPods,
@@ -114,6 +109,11 @@ export class KubernetesCluster implements FoundCluster {
    * @throws OperatingError `NoSuchTable`, `NoSuchUser`, or `SecretNotFound` if no Secret has the table's password.
    */
   async chooseLogin(login: TableLogin): Promise<ChosenLogin> {
+    return (await this.#findLogin(login)).chosen;
+  }
+
+  /** Like `chooseLogin`, but also returns the name of the login's connection Secret. The administrator gets the table's. */
+  async #findLogin(login: TableLogin): Promise<{ chosen: ChosenLogin; connectionSecret: string | undefined }> {
     const { link } = this;
     const objects = await link.listMembers("pikatables");
     const tables = objects.map((object) => ({
@@ -123,22 +123,22 @@ export class KubernetesCluster implements FoundCluster {
     }));
     const adminRef = link.object.spec.auth?.adminSecretRef ?? { name: secretNames.admin(link.name), key: ADMIN_KEY };
     const { table, user, ref } = chooseLogin(login, { tables, adminRef });
-    const chosen = objects.find((object) => tableNameOf(object) === table);
-    if (ref === undefined && chosen && conditionOf(chosen, PASSWORD_UNKNOWN)) {
-      const remedy = `set spec.passwordSecretRef in PikaTable ${chosen.metadata.name}, or pass --admin`;
+    const found = objects.find((object) => tableNameOf(object) === table);
+    if (ref === undefined && found && conditionOf(found, PASSWORD_UNKNOWN)) {
+      const remedy = `set spec.passwordSecretRef in PikaTable ${found.metadata.name}, or pass --admin`;
       throw new OperatingError(
         "SecretNotFound",
         `no Secret is known to have the password of table ${table}: ${remedy}`,
       );
     }
-    return { table, user, ref };
+    return { chosen: { table, user, ref }, connectionSecret: found && connectionSecretOf(found, login.user) };
   }
 
   async openTable(login: TableLogin): Promise<TableAccess> {
     const { link } = this;
-    const [{ table, user, ref }, pods] = await inOrder([this.chooseLogin(login), link.listPods("node")]);
-    const [password, served] = await inOrder([this.#readPassword(ref), this.#readCertificate()]);
-    const tls = chooseTls(login, served);
+    const [{ chosen, connectionSecret }, pods] = await inOrder([this.#findLogin(login), link.listPods("node")]);
+    const { table, user, ref } = chosen;
+    const [password, tls] = await inOrder([this.#readPassword(ref), this.#chooseTls(login, connectionSecret)]);
     const { entry, route } = await this.#relayToNodes(pods);
     // An import finds its saved progress by this label, so the label must be the same in every run.
     // It therefore omits the local port of the port-forward.
@@ -213,16 +213,23 @@ export class KubernetesCluster implements FoundCluster {
     return passwords[0];
   }
 
-  async #readCertificate(): Promise<ServedCertificate | undefined> {
-    const { mode = "Disabled", requiresCertificate = false } = this.link.object.status?.tls?.clients ?? {};
-    if (mode === "Disabled") return undefined;
+  /** The nodes' certificate is in one Secret with their key, which few may read. Other users do without that Secret. */
+  async #chooseTls(login: TableLogin, connectionSecret: string | undefined): Promise<ReturnType<typeof chooseTls>> {
+    const { link } = this;
+    const { mode = "Disabled", requiresCertificate = false } = link.object.status?.tls?.clients ?? {};
+    if (mode === "Disabled") return chooseTls(login, undefined);
     try {
-      const values = await this.link.readOwnSecret(secretNames.clients(this.link.name));
-      return { cert: values["tls.crt"] ?? "", ca: values["ca.crt"] ?? "", requiresCertificate };
+      const values = await link.readOwnSecret(secretNames.clients(link.name));
+      return chooseTls(login, { cert: values["tls.crt"] ?? "", ca: values["ca.crt"] ?? "", requiresCertificate });
     } catch (error) {
-      // That Secret also holds the nodes' key, so few may read it. A port-forward is encrypted up to the pod's machine anyway.
-      if (mode === "Preferred" && codeOf(error) === "Forbidden") return undefined;
-      throw error;
+      if (codeOf(error) !== "Forbidden") throw error;
+      // A port-forward is encrypted up to the pod's machine anyway.
+      if (mode === "Preferred") return chooseTls(login, undefined);
+      const entries = connectionSecret ? await link.readSecret(connectionSecret) : undefined;
+      const [ca, host] = [entries?.["ca.crt"], entries?.host];
+      if (!ca || !host) throw error;
+      // Verify the nodes as an application does: trust the CA instead of their certificate, and expect the Service's name.
+      return { ...chooseTls(login, { cert: ca, ca: "", requiresCertificate }), tlsServerName: host };
     }
   }
 }
