@@ -54,6 +54,10 @@ export function createNodeControl(session: ClientSession, deps: NodeControlDeps)
         countKeys: () => countKeys(session, deps),
         replication: (lines) => ({ ...readdressFollowers(session, lines), ...replicaLines(session) }),
       }),
+    countKeys: async () => {
+      const { databases } = await countKeys(session, deps);
+      return databases.length === 0 ? undefined : databases.reduce((sum, { all }) => sum + all, 0);
+    },
     infoLines: (section) => readdressFollowers(session, info.lines(section, session.access.table)),
     zone: () => zoneOf(node),
     sentinel: createSentinelView(deps.calls, session.access),
@@ -102,7 +106,7 @@ const NO_KEYS: TableCounts = { databases: [], isConfirmedExact: false };
 
 /**
  * Returns the cluster-wide key counts of the connection's table, by database.
- * Reports no keys if a leader fails or does not answer in time.
+ * Reports no databases if a leader fails or does not answer in time.
  */
 async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise<TableCounts> {
   const { access } = session;
@@ -113,7 +117,8 @@ async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise
   // The integers in the reply form one pair per database: the number of keys, then the number of keys with an expiry.
   // In an approximate table, the number of slots with inexact counts follows.
   const counted = calls.ask(call).then((reply) => {
-    const numbers = isErrorReply(reply) ? [] : reply.toString("latin1").split(":").slice(1).map(Number);
+    if (isErrorReply(reply)) return NO_KEYS;
+    const numbers = reply.toString("latin1").split(":").slice(1).map(Number);
     const countsOf = (database: number) => ({
       all: numbers[2 * database] ?? 0,
       expiring: numbers[2 * database + 1] ?? 0,

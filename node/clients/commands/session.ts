@@ -190,6 +190,8 @@ export interface SyncCounts {
 export interface NodeControl {
   /** Returns the text of INFO. `sections` are lower-case names. An empty list selects the default sections. */
   info(sections: readonly string[]): Promise<string>;
+  /** Counts the keys of the connection's table. Returns undefined if a slot's leader does not answer in time. */
+  countKeys(): Promise<number | undefined>;
   /** Returns the fields of one INFO section. The section `keyspace` is not supported. */
   infoLines(section: string): Readonly<Record<string, string | number>>;
   /** The node's availability zone, or "" if it has none. */

@@ -13,8 +13,8 @@ import { ANY_TIME, answerOk, defineSessionCommands } from "../session-rows.ts";
 
 type Figure = readonly [name: string, value: number, kind: "whole" | "fraction"];
 
-/** Returns the fields of MEMORY STATS that follow `db.0`. `keyCount` is the number of keys in the connection's table. */
-function figuresOf(session: Session, keyCount: number): readonly Figure[] {
+/** Returns the fields of MEMORY STATS that follow `db.0`. Without `keyCount`, those that depend on it are left out. */
+function figuresOf(session: Session, keyCount: number | undefined): readonly Figure[] {
   const lines = session.node.infoLines("memory");
   const of = (name: string) => Number.parseFloat(String(lines[name] ?? 0));
   const whole = (name: string, field: string): Figure => [name, of(field), "whole"];
@@ -22,12 +22,14 @@ function figuresOf(session: Session, keyCount: number): readonly Figure[] {
   // The extra fields of Redis 7.4 are always 0, because they measure structures that do not exist here.
   const since74 = (names: readonly string[]) =>
     session.access.table.isRedis74 ? names.map((name): Figure => [name, 0, "whole"]) : [];
-  const dataBytes = of("used_memory_dataset");
+  const ofKeys = (count: number): Figure[] => [
+    ["keys.count", count, "whole"],
+    ["keys.bytes-per-key", count === 0 ? 0 : Math.floor(of("used_memory_dataset") / count), "whole"],
+  ];
   return [
     whole("overhead.total", "used_memory_overhead"),
     ...since74(["overhead.db.hashtable.lut", "overhead.db.hashtable.rehashing", "db.dict.rehashing.count"]),
-    ["keys.count", keyCount, "whole"],
-    ["keys.bytes-per-key", keyCount === 0 ? 0 : Math.floor(dataBytes / keyCount), "whole"],
+    ...(keyCount === undefined ? [] : ofKeys(keyCount)),
     whole("dataset.bytes", "used_memory_dataset"),
     fraction("dataset.percentage", "used_memory_dataset_perc"),
     fraction("peak.percentage", "used_memory_peak_perc"),
@@ -62,8 +64,7 @@ const PARTS: Readonly<Record<string, string>> = {
 const TABLE_PARTS = ["overhead.hashtable.main", "overhead.hashtable.expires", "overhead.hashtable.slot-to-keys"];
 
 async function stats(session: Session): Promise<LaterReply> {
-  const keyspace = await session.node.info(["keyspace"]);
-  const keyCount = [...keyspace.matchAll(/keys=(\d+)/g)].reduce((sum, [, count]) => sum + Number(count), 0);
+  const keyCount = await session.node.countKeys();
   const lines = session.node.infoLines("memory");
   const figures = figuresOf(session, keyCount);
   return (reply) => {

@@ -57,6 +57,18 @@ test.each([
   expect(await nodes.client(0).call("INFO stats")).toContain(`key_counts_exact:${value}`);
 });
 
+test("while a slot's leader is down, MEMORY STATS leaves out the key count", async () => {
+  await start();
+  await nodes.client(0).call(`SET ${nodes.tagOf(0)} v`);
+  const readStats = async () => (await nodes.client(0).call("MEMORY STATS")) as unknown[];
+  const whole = await readStats();
+  expect(whole[whole.indexOf("keys.count") + 1]).toBe(1);
+  await nodes.stopNode(nodes.node(1));
+  const partial = await readStats();
+  expect(partial).toContain("dataset.bytes");
+  expect(partial).not.toContain("keys.count");
+});
+
 test("a wrong count of 0 hides no key from SCAN or KEYS, also in a transaction", async () => {
   nodes = await new LinkedNodes({ slots: 2, table: { keyCount: "Approximate", leaders: "Together" } }).start();
   const client = nodes.client(0);
