@@ -7,10 +7,10 @@ import { decideRetention, type RetentionLimits, type RetentionSlot } from "../bi
 
 const CHECK_EVERY_MS = 1000;
 /**
- * The log kept for the archiver may take at most this fraction of (current log size + space left for writes).
- * The limit shrinks as the data grows, so a lagging archiver never fills the disk.
+ * The log that waits for the archiver or for a flush may take at most this fraction of (current log size + space left for writes).
+ * The limit shrinks as the data grows, so neither a lagging archiver nor a postponed flush fills the disk.
  */
-const ARCHIVE_SHARE = 1 / 4;
+const DISK_SHARE = 1 / 4;
 
 export interface LogTrimmerDeps {
   readonly log: Binlog;
@@ -48,12 +48,11 @@ export class LogTrimmer {
 
   /** Runs one retention pass: deletes the segments that are no longer needed, and flushes the slots that pin old segments. */
   async trim(): Promise<void> {
-    const { log, slots, flush, roomBytes } = this.#deps;
+    const { log, slots, flush } = this.#deps;
     const { segments } = log.index;
     if (segments.length < 2) return;
     const logBytes = segments.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-    const archiveBytes = roomBytes && (roomBytes() + logBytes) * ARCHIVE_SHARE;
-    const { keepFrom, flushFirst } = decideRetention(segments, slots(), { ...this.limits, archiveBytes });
+    const { keepFrom, flushFirst } = decideRetention(segments, slots(), this.#fitLimits(logBytes));
     // Sync before deleting segments, whatever the fsync policy.
     // Newer segments carry copies of the slots' positions and Raft states,
     // which must be durable before the originals are deleted.
@@ -65,5 +64,14 @@ export class LogTrimmer {
       // Ignore a failure, because the flusher reports a full disk itself. The old segment is kept until a later flush succeeds.
       await flush(pinning).catch(() => undefined);
     }
+  }
+
+  #fitLimits(logBytes: number): RetentionLimits {
+    const { limits } = this;
+    const roomBytes = this.#deps.roomBytes?.() ?? Number.POSITIVE_INFINITY;
+    const shareBytes = (roomBytes + logBytes) * DISK_SHARE;
+    // Without room, the log does not grow, and the flusher spaces out its attempts by itself.
+    const pinnedBytes = roomBytes === 0 ? limits.pinnedBytes : Math.min(limits.pinnedBytes, shareBytes);
+    return { ...limits, archiveBytes: shareBytes, pinnedBytes };
   }
 }

@@ -48,3 +48,31 @@ test("the trimmer flushes a slot that pins old segments, and retries after a fai
   await logTrimmer.stop();
   expect(machine.clock.pendingCount).toBe(0);
 });
+
+test.each([
+  ["does not flush early while the disk has room", 1e6, []],
+  ["flushes early when the unflushed log would fill the disk", 1000, [0]],
+  ["leaves the flushes to the flusher on a full disk", 0, []],
+])("the trimmer %s", async (_, roomBytes, expected) => {
+  const machine = new TestLog();
+  const log = machine.open({ segmentBytes: 400 });
+  for (let i = 0; i < 20; i++) {
+    appendSet(log, 0, i);
+    log.writer.endTurn();
+  }
+  const none = { followersNeedFrom: Number.POSITIVE_INFINITY, copiesNeedFrom: Number.POSITIVE_INFINITY };
+  const flushed: number[] = [];
+  const logTrimmer = new LogTrimmer(
+    { followerBytes: 1e9, copyBytes: 1e9, pinnedBytes: 1e9 },
+    {
+      log,
+      clock: machine.clock,
+      slots: () => [{ log: log.slot(TABLE, 0, REPLICA), durableIndex: 0, ...none }],
+      flush: async ({ slot }) => void flushed.push(slot),
+      roomBytes: () => roomBytes,
+      fatal: (error) => expect.fail(String(error)),
+    },
+  );
+  await logTrimmer.trim();
+  expect(flushed).toEqual(expected);
+});
