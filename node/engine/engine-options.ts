@@ -1,6 +1,6 @@
 /** The engine's options, and the reasons for their defaults. */
 
-import type { FlusherOptions } from "./flush/flusher.ts";
+import type { FlusherOptions } from "./flush/flush-policy.ts";
 
 export interface EngineOptions extends FlusherOptions {
   /** Bytes of the record cache: slabs and index. */

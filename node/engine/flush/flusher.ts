@@ -13,27 +13,23 @@
  * - Only one flush job runs at a time. A slot is in at most one job.
  * - A full disk loses nothing. The unwritten entries become dirty again, and the database is reopened once there is room.
  *   Damage is reported to `onUnwritable`, and any other failure of the database to `fatal`.
- * - A batch that failed on a full disk is in doubt: the database's own log may have it, so it may appear after the reopening.
- *   Each affected slot's `flushed` record is therefore read again after the reopening.
- * - A batch in doubt must not appear while its slot replays the same log entries, or they would be applied twice.
- *   So the reopening waits until the slot has replayed them, and no slot is reverted while the database is closed.
+ * - A batch that failed on a full disk may still appear after the reopening (doubtful-batches.ts).
  */
 
 import { type Clock, delay, every, nextTurn, type Timer } from "../../base/clock.ts";
 import { codeOf, OperatingError } from "../../base/errors.ts";
 import { SerialQueue } from "../../base/serial-queue.ts";
 import type { Pace } from "../../base/time/pace.ts";
-import { MAX_WRITE_DELAY_MS, OVERRUN } from "../../base/time/write-delays.ts";
 import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { RecordCache } from "../cache/record-cache.ts";
-import { slotKey } from "../format/key-codec.ts";
-import { decodeSlotRecord } from "../format/slot-record.ts";
 import type { ReadPath } from "../reads/read-path.ts";
 import type { FrozenSet, SlotSpace } from "../slot-space.ts";
-import { isStoreDamage, type Store, type StoreBatch, type WriteOptions } from "../store/store.ts";
+import { isStoreDamage, type StoreBatch, type WriteOptions } from "../store/store.ts";
 import { noteIndexedExpiry } from "../transactions/expiry-notes.ts";
 import { bulkLimitBytes, isBulkJob, measureInMemtable, writeBulkJob } from "./bulk-job.ts";
+import { DoubtfulBatches, type DoubtfulBatchesDeps } from "./doubtful-batches.ts";
 import { assembleBatch, type FlushPart, splitJob, type WrittenJob } from "./flush-job.ts";
+import { type FlusherOptions, FlushPolicy } from "./flush-policy.ts";
 import { isLargePart, writePagesAhead } from "./pages-ahead.ts";
 import { SaveTime } from "./save-time.ts";
 
@@ -54,23 +50,8 @@ export interface AppliedSpace {
   readonly index: number;
 }
 
-export interface FlusherOptions {
-  /** The interval at which the flusher checks which slots are due. */
-  readonly tickMs: number;
-  /**
-   * A slot is flushed once it has been dirty for this many intervals of `tickMs`.
-   * The delay is a few seconds, because flushing the same hot records again and again is the largest cost.
-   */
-  readonly ageTicks: number;
-  /** A slot is flushed when it has more dirty bytes than this, so that no batch is much larger. */
-  readonly slotDirtyBytes: number;
-  /** Dirty bytes of the node at which writes have to wait. */
-  readonly dirtyLimitBytes: number;
-}
-
-export interface FlusherDeps {
+export interface FlusherDeps extends DoubtfulBatchesDeps {
   readonly memory: WorkingMemory;
-  readonly store: Store;
   readonly cache: RecordCache;
   readonly reads: ReadPath;
   readonly clock: Clock;
@@ -91,8 +72,6 @@ export interface FlusherDeps {
   readonly isDiskLow?: (() => boolean) | undefined;
   /** Called after a flush has marked generations for deletion in the database. It notifies the garbage collector. */
   readonly onDroppedMarked: () => void;
-  /** Called when a batch with the slot's ordered index has failed, but may still have reached the database. */
-  readonly onIndexRefused: (space: SlotSpace) => void;
   /** Called when damage makes the database refuse all writes. The dirty data stays in the cache and in the log. */
   readonly onUnwritable: (error: unknown) => void;
   /** Stops the node after a failure of the database. */
@@ -104,25 +83,6 @@ export interface FlusherDeps {
  * Sharing a batch saves syncs on a node with many busy slots.
  */
 const BATCH_BYTES = { least: 1024 * 1024, most: 4 * 1024 * 1024 };
-/**
- * Two thresholds for the node's dirty data, as shares of the dirty limit.
- * Above PRESSURE, slots are flushed without waiting for `ageTicks`.
- * Above CEILING_PRESSURE, they are flushed even if replication has asked for a delay (`ceilingOf`).
- */
-const PRESSURE = 0.5;
-const CEILING_PRESSURE = 0.75;
-/**
- * While the node has more than `fromDirtyBytes` of dirty data, slots wait `ageFactor` times as long for their flush.
- * Flushing a record costs more CPU than a SET does, so it pays to cover more overwrites with one flush.
- * The extra wait ends after `maxChangedBytes` of writes on the node, which a recovery can replay in a few seconds.
- */
-const BUSY = { fromDirtyBytes: 2 * 1024 * 1024, ageFactor: 5, maxChangedBytes: 128 * 1024 * 1024 };
-/**
- * Limits the number of dirty entries to the dirty limit divided by `bytesPerEntry`, but allows at least `least` entries.
- * This bounds the recovery time, because a replay reads the old record of every entry, however small the entry is.
- * A small cache reaches its limit on dirty bytes first.
- */
-const ENTRY_LIMIT = { bytesPerEntry: 512, least: 256 * 1024 };
 /** The most batches that a replay waits for between two of its time slices. */
 const RELIEF_BATCHES = 4;
 /** How many copies of a batch the storage engine holds: one in its own write batch, and one in its memtable. */
@@ -150,10 +110,7 @@ export class Flusher {
   readonly #options: FlusherOptions;
   readonly #deps: FlusherDeps;
   readonly #batchBytes: number;
-  readonly #entryLimit: number;
-  #dirtyLimitBytes: number;
-  /** Dirty entries that are not frozen, as of the last tick or the end of the last job. */
-  #entryCount = 0;
+  readonly #policy: FlushPolicy;
   #timer: Timer | undefined;
   #isRunning = false;
   #isStopped = false;
@@ -169,18 +126,15 @@ export class Flusher {
   #isWritingBulk = false;
   #bulkFromTick = 0;
   #reopenAtTick = 0;
-  /** The slots whose batch has failed on a full disk since the database was opened, each with that batch's applied index. */
-  readonly #doubtful = new Map<SlotSpace, number>();
+  readonly #doubtful: DoubtfulBatches;
   #isFailed = false;
 
   constructor(options: FlusherOptions, deps: FlusherDeps) {
     this.#options = options;
     this.#deps = deps;
     this.#batchBytes = Math.min(BATCH_BYTES.most, Math.max(BATCH_BYTES.least, options.dirtyLimitBytes / 32));
-    this.#entryLimit = Math.max(ENTRY_LIMIT.least, options.dirtyLimitBytes / ENTRY_LIMIT.bytesPerEntry);
-    this.#dirtyLimitBytes = options.dirtyLimitBytes;
-    deps.cache.dirty.slotLimitBytes = options.slotDirtyBytes;
-    deps.cache.dirty.limitBytes = PRESSURE * options.dirtyLimitBytes;
+    this.#policy = new FlushPolicy(options, deps.cache.dirty);
+    this.#doubtful = new DoubtfulBatches(deps);
     deps.cache.dirty.onLimit = () => this.#schedule();
     deps.cache.dirty.tickMs = deps.clock.wallMs();
     this.saveTime = new SaveTime(deps.cache.dirty.tickMs);
@@ -197,11 +151,11 @@ export class Flusher {
   #beginRound(): void {
     const { dirty } = this.#deps.cache;
     dirty.tick++;
-    this.#entryCount = dirty.countQueuedEntries();
+    this.#policy.countEntries();
     dirty.tickMs = this.#deps.clock.wallMs();
     // Do not advance LASTSAVE after a full disk.
     // Until the database is reopened, it is unknown whether the failed batch was stored.
-    if (this.isFull || this.#doubtful.size > 0) return;
+    if (this.isFull || !this.#doubtful.isEmpty) return;
     const frozen = [...this.#held.map((space) => space.frozen), ...this.#writing.map((part) => part.frozen)];
     this.saveTime.update(dirty.tickMs, { count: this.flushCount, dirty, frozen });
   }
@@ -275,25 +229,13 @@ export class Flusher {
   /** Sets the dirty limit to a share of `dirtyLimitBytes`. The share is below 1 while the cache is shrunk. */
   scaleDirtyLimit(share: number): void {
     const { dirty } = this.#deps.cache;
-    this.#dirtyLimitBytes = share * this.#options.dirtyLimitBytes;
-    dirty.limitBytes = Math.floor(PRESSURE * this.#dirtyLimitBytes);
+    this.#policy.scaleLimit(share);
     if (share < 1 && dirty.sizeBytes > dirty.limitBytes) this.#schedule();
   }
 
-  /**
-   * Returns how long a write should be delayed, so that the flusher can catch up.
-   * The delay is 0 while the dirty data is at most half of its limit, and rises to MAX_WRITE_DELAY_MS at the limit.
-   * A bulk job frees its entries only at its end, so the delay then starts at CEILING_PRESSURE.
-   * It is `OVERRUN.delayMs` while the dirty data is far above the limit, but only while a flush is working on it.
-   */
+  /** Returns how long a write should be delayed, so that the flusher can catch up. */
   writeDelayMs(): number {
-    const load = this.#load();
-    if (load <= PRESSURE) return 0;
-    const fromLoad = this.#isWritingBulk ? CEILING_PRESSURE : PRESSURE;
-    if (load <= fromLoad) return 0;
-    const isOverrun = this.#deps.cache.dirty.sizeBytes > OVERRUN.dirtyLimits * this.#options.dirtyLimitBytes;
-    if (isOverrun && (this.#isScheduled || this.#writing.length > 0)) return OVERRUN.delayMs;
-    return MAX_WRITE_DELAY_MS * Math.min(1, (load - fromLoad) / (1 - fromLoad)) ** 2;
+    return this.#policy.writeDelayMs(this.#isWritingBulk, this.#isScheduled || this.#writing.length > 0);
   }
 
   /**
@@ -313,7 +255,7 @@ export class Flusher {
 
   /** Whether the dirty data is at its limit and no batch is reducing it, as on a full disk. `relief` does not wait then. */
   get isStuck(): boolean {
-    return this.#load() >= 1 && (this.isFull || !(this.#isScheduled || this.#isRunning));
+    return this.#policy.load >= 1 && (this.isFull || !(this.#isScheduled || this.#isRunning));
   }
 
   /**
@@ -344,13 +286,7 @@ export class Flusher {
    * This includes a failed batch that may appear after a reopening.
    */
   storedIndex(space: SlotSpace): number {
-    return Math.max(space.flushed.applied.index, this.#doubtful.get(space) ?? 0);
-  }
-
-  /** Returns the dirty bytes or the dirty entries as a share of their limit, whichever is higher. */
-  #load(): number {
-    const { sizeBytes } = this.#deps.cache.dirty;
-    return Math.max(sizeBytes / this.#dirtyLimitBytes, this.#entryCount / this.#entryLimit);
+    return Math.max(space.flushed.applied.index, this.#doubtful.indexOf(space));
   }
 
   async #awaitBatches(): Promise<void> {
@@ -358,7 +294,7 @@ export class Flusher {
       // Wait one turn, so that a flush that is due has started.
       await nextTurn();
       await this.#batchEnd?.promise;
-      if (this.#load() < 1 || !(this.#isScheduled || this.#isRunning)) return;
+      if (this.#policy.load < 1 || !(this.#isScheduled || this.#isRunning)) return;
     }
   }
 
@@ -506,7 +442,7 @@ export class Flusher {
     const waiting: SlotSpace[] = [];
     for (const space of dirty.queue) {
       if (space.isDropped) continue;
-      if (roomBytes <= 0 || !this.#isDue(space)) {
+      if (roomBytes <= 0 || !this.#policy.isDue(space)) {
         waiting.push(space);
         continue;
       }
@@ -517,24 +453,9 @@ export class Flusher {
     return job;
   }
 
-  #isDue(space: SlotSpace): boolean {
-    // Wait while a draft's pages are still moving into the slot (`arriving`).
-    // Freezing the slot would move all remaining pages at once, and stall the event loop.
-    if (space.frozen !== undefined || space.arriving !== undefined) return false;
-    const { dirty } = this.#deps.cache;
-    if (space.dirtyBytes > this.#options.slotDirtyBytes) return true;
-    if (this.#load() > PRESSURE) return true;
-    if (space.holdUntilTick > dirty.tick) return false;
-    const mayWait =
-      dirty.sizeBytes > BUSY.fromDirtyBytes && dirty.changedBytes - space.queuedAtBytes < BUSY.maxChangedBytes;
-    return dirty.tick - space.queuedSinceTick >= (mayWait ? BUSY.ageFactor : 1) * this.#options.ageTicks;
-  }
-
   #mayWrite(space: SlotSpace, frozen: FrozenSet): boolean {
     if (!this.#isCommitted(space, frozen)) return false;
-    if (frozen.record.applied.index <= this.#deps.ceilingOf(space)) return true;
-    if (space.dirtyBytes + frozen.early.sizeBytes > this.#options.slotDirtyBytes) return true;
-    return this.#load() > CEILING_PRESSURE;
+    return frozen.record.applied.index <= this.#deps.ceilingOf(space) || this.#policy.isUrgent(space, frozen);
   }
 
   /**
@@ -578,7 +499,7 @@ export class Flusher {
     if (written.parts.length > 0) this.flushCount++;
     this.flushedBytes += written.sizeBytes;
     for (const part of written.parts) await this.#settle(part);
-    this.#entryCount = cache.dirty.countQueuedEntries();
+    this.#policy.countEntries();
     cache.trim();
     return "written";
   }
@@ -656,22 +577,13 @@ export class Flusher {
   #refused(error: unknown, parts: readonly FlushPart[]): void {
     if (codeOf(error) === "StoreFull") {
       this.#noteFull();
-      this.#noteDoubtful(parts);
+      this.#doubtful.note(parts);
     } else if (isStoreDamage(error)) {
-      if (this.#isWritingBulk) this.#noteDoubtful(parts);
+      if (this.#isWritingBulk) this.#doubtful.note(parts);
       this.#isFailed = true;
       this.#deps.onUnwritable(error);
     } else if (codeOf(error) !== "LogRefused") {
       this.fail(error);
-    }
-  }
-
-  #noteDoubtful(parts: readonly FlushPart[]): void {
-    for (const { space, frozen } of parts) {
-      const { index } = frozen.record.applied;
-      space.isInDoubt = true;
-      this.#doubtful.set(space, Math.max(index, this.#doubtful.get(space) ?? 0));
-      if (frozen.index?.index.mayBeStored) this.#deps.onIndexRefused(space);
     }
   }
 
@@ -686,7 +598,7 @@ export class Flusher {
    */
   async #reopen(): Promise<boolean> {
     const { makeDiskRoom, cache } = this.#deps;
-    if (!makeDiskRoom() || this.#isReplaying()) return false;
+    if (!makeDiskRoom() || this.#doubtful.isReplaying) return false;
     this.#reopenAtTick = cache.dirty.tick + REOPEN_TICKS;
     return await this.#closeAndOpen();
   }
@@ -705,34 +617,10 @@ export class Flusher {
       if (codeOf(error) === "StoreFull") return false;
       throw error;
     }
-    await this.#readDoubtful();
+    await this.#doubtful.resolve();
     this.isFull = false;
     reads.resume();
     return true;
-  }
-
-  /** Whether a slot was reverted to its flushed state, and has not yet replayed all entries of its failed batch. */
-  #isReplaying(): boolean {
-    return [...this.#doubtful].some(([space, index]) => !space.isDropped && space.appliedIndex < index);
-  }
-
-  async #readDoubtful(): Promise<void> {
-    const spaces = [...this.#doubtful.keys()];
-    const values = await this.#deps.store.getMany(spaces.map(({ table, slot }) => slotKey(table, slot)));
-    for (const [i, space] of spaces.entries()) {
-      space.isInDoubt = false;
-      const value = space.isDropped ? undefined : values[i];
-      if (value === undefined) continue;
-      space.flushed = decodeSlotRecord(value);
-      space.settleCount++;
-      // Drop the stored generation if the slot no longer uses it. For example, the failed batch included a FLUSHDB that was
-      // replayed since. Each execution of a FLUSHDB allocates a different generation.
-      const { generation } = space.flushed;
-      if (generation !== space.generation && !space.droppedGenerations.includes(generation)) {
-        space.droppedGenerations.push(generation);
-      }
-    }
-    this.#doubtful.clear();
   }
 }
 

@@ -41,7 +41,7 @@ const IN_FLUSHER = inSuite("test/node/engine/flush/bulk-job.test.ts", {
   },
   "bulk-damage-not-in-doubt": {
     file: FLUSHER,
-    edits: [["if (this.#isWritingBulk) this.#noteDoubtful(parts);", ""]],
+    edits: [["if (this.#isWritingBulk) this.#doubtful.note(parts);", ""]],
     ...ROLLED_BACK,
   },
   "collect-by-unsaved-tree-mark": {
