@@ -18,6 +18,7 @@ import type { Announcer } from "../shard/changes/announcer.ts";
 import type { KeyChanges } from "../shard/changes/key-changes.ts";
 import type { Executors } from "../shard/executor.ts";
 import { readOnlyText } from "../shard/read-only-text.ts";
+import type { Leadership } from "../shard/replica/leaderships.ts";
 import { AbandonedCalls } from "./abandoned-calls.ts";
 import { AbandonedReads } from "./abandoned-reads.ts";
 import { BlockedCalls } from "./blocking/blocked.ts";
@@ -187,6 +188,16 @@ export class Calls implements Service {
   /** Whether this node's replies in the table wait until their entries are committed. */
   awaitsCommits(table: TableId): boolean {
     return this.tables.get(table)?.isConsistent === true || this.local.isSynchronous(table);
+  }
+
+  /** Returns the group that commits the slot's entries, if this node leads the slot in a consistent or synchronous table. */
+  leadershipOf(table: TableId, slot: number): Leadership | undefined {
+    return this.#deps.executors.find(table, slot)?.leadership;
+  }
+
+  /** See `ScriptRuns.committingSlot`. */
+  get committingSlot(): number {
+    return this.#deps.executors.scriptRuns?.committingSlot ?? 0;
   }
 
   /** Runs a call on the node's own behalf, and returns its reply. */

@@ -155,6 +155,8 @@ export class ShardNode {
   cursors: ScanCursors | undefined;
   readonly heldTables = new Set<TableId>();
   finished: FinishedRun | undefined;
+  /** See `ScriptRuns.committingSlot`. `TableRun` sets it. */
+  committingSlot = 0;
   /** Queues that serialize long writes. Clients' writes queue by key, and replayed writes queue under a shared name. */
   readonly draftQueues = new NamedQueues();
   /** The number of slots whose replay is prefetching at the moment (replay/read-ahead.ts). */

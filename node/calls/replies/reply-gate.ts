@@ -71,8 +71,10 @@ export class ReplyGate implements TurnGate {
     else blocker.hold((verdict) => settle(errorOf(dependency, verdict)));
   }
 
-  holdForTable(table: TableId, settle: Settle): void {
-    const unsettled = [...(this.#executors.leaderships?.unsettled ?? [])].filter((one) => one.table === table);
+  holdForCommit(scope: TableId | Leadership, settle: Settle): void {
+    const unsettled = [...(this.#executors.leaderships?.unsettled ?? [])].filter(
+      (one) => one === scope || one.table === scope,
+    );
     const settleOne = joinSettles(unsettled.length, settle);
     for (const leadership of unsettled)
       leadership.hold((verdict) => settleOne(verdict === "lost" ? UNCOMMITTED_WRITE : undefined));

@@ -8,6 +8,7 @@
 import type { TableId } from "../../meta/ids.ts";
 import { ReplyWriter } from "../../resp/reply.ts";
 import type { WorkingMemory } from "../../resp/working-memory.ts";
+import type { Leadership } from "../../shard/replica/leaderships.ts";
 import { type Blockers, type Dependency, NO_DEPENDENCY, TurnDependencies } from "../replies/dependencies.ts";
 
 /** A callback that is called once for a reply: with undefined if the reply may be sent, or with the error to send instead. */
@@ -22,8 +23,11 @@ export interface TurnGate extends Blockers {
   endTurn(): boolean;
   /** Calls `settle` when a reply with this dependency may be sent or has failed. The call is immediate if it has no blocker. */
   hold(dependency: Dependency, settle: Settle): void;
-  /** Calls `settle` once all writes executed in the table so far are committed. For an asynchronous table, calls it at once. */
-  holdForTable(table: TableId, settle: Settle): void;
+  /**
+   * Calls `settle` once all writes executed so far in a table, or in one group of its slots, are committed.
+   * For an asynchronous table, calls it at once.
+   */
+  holdForCommit(scope: TableId | Leadership, settle: Settle): void;
 }
 
 /**
@@ -186,10 +190,10 @@ export class Turn {
 
   /**
    * Calls `settle` once this turn is in the log and, unless the table is asynchronous, committed.
-   * Used for messages that report the table's changes.
+   * Used for messages that report the changes of a table, or of one group of its slots.
    */
-  whenCommitted(table: TableId, settle: Settle): void {
-    this.join({ onTurnEnd: (_, error, lapse) => (lapse ? lapse.gate.holdForTable(table, settle) : settle(error)) });
+  whenCommitted(scope: TableId | Leadership, settle: Settle): void {
+    this.join({ onTurnEnd: (_, error, lapse) => (lapse ? lapse.gate.holdForCommit(scope, settle) : settle(error)) });
   }
 
   /**

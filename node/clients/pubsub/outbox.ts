@@ -1,17 +1,23 @@
 /**
- * Sends the pub/sub messages that one table publishes on this node, in order. A message is sent at once, except in these cases:
+ * Sends the pub/sub messages that one table publishes on this node. A message is sent at once, except in these cases:
  * - an earlier message is still queued;
  * - the write that caused it is not yet logged or committed;
  * - matching and delivery have used up their budget (SLICE_STEPS), so it waits for a later turn.
+ *
+ * Invariants
+ * 1. An event or a script's message shares the fate of its own slot's group, as the write's reply does.
+ *    Another group that waits for a follower neither delays nor drops it.
+ * 2. The messages of one group keep their order. So do those of one slot, even if the slot moves to another group.
+ * 3. A client's PUBLISH waits for the table's earlier commits, and so for the earlier messages.
  */
 
 import { BoundedQueue } from "../../base/bounded-queue.ts";
-import { NO_DEPENDENCY } from "../../calls/replies/dependencies.ts";
 import type { Backlog } from "../../calls/scheduling/backlog.ts";
 import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/changes/announcer.ts";
+import type { Leadership } from "../../shard/replica/leaderships.ts";
 
 /**
  * How much matching and delivery the outbox does before it yields to other work: a few milliseconds' worth.
@@ -27,6 +33,8 @@ export interface OutboxDeps {
   readonly table: TableId;
   readonly turn: Turn;
   readonly backlog: Backlog;
+  /** Returns the group that commits the slot's entries. Undefined in an asynchronous table. */
+  readonly leadershipOf: (slot: number) => Leadership | undefined;
   readonly send: (what: Publication | KeyEvent) => void;
   /** Called after queued messages were sent outside a command, so that the owner can flush them. */
   readonly onSent: () => void;
@@ -39,18 +47,29 @@ export interface OutboxDeps {
  */
 type Item = Publication | KeyEvent | (() => void);
 
-/** The items added in one turn. `turn` is that turn's reply buffer, which identifies the turn. */
+/** Items that were added in one turn, and wait for the same commit. */
 interface Batch {
-  turn: object | undefined;
+  /** Counts the outbox's batches. A batch waits only for batches with lower numbers. */
+  readonly number: number;
   readonly items: Item[];
-  isKept?: boolean;
+  readonly slots: number[];
+  /** The batches that have the next messages of this batch's slots, once for each slot. */
+  readonly successors: Batch[];
+  /** How many things the batch still waits for: its commit, and the earlier batch of each of its slots. */
+  awaitedCount: number;
+  isKept: boolean;
 }
 
 export class Outbox {
   readonly #deps: OutboxDeps;
   readonly #ready = new BoundedQueue<Item>({ maxCount: Number.POSITIVE_INFINITY, maxWeight: Number.POSITIVE_INFINITY });
-  /** The batches whose turn is not logged or committed yet, oldest first. */
-  readonly #batches: Batch[] = [];
+  /** The batches that take further items, by group. They belong to the turn with the number `#openTurn`. */
+  readonly #open = new Map<Leadership | undefined, Batch>();
+  #openTurn = -1;
+  /** The newest unreleased batch of each slot. */
+  readonly #lastOfSlot = new Map<number, Batch>();
+  #batchCount = 0;
+  #unreleasedCount = 0;
   #spentSteps = 0;
 
   constructor(deps: OutboxDeps) {
@@ -59,34 +78,36 @@ export class Outbox {
 
   /** Whether a new message can skip the queue: no earlier message is waiting, and the current time slice is not used up. */
   get isClear(): boolean {
-    return this.#batches.length === 0 && this.#ready.count === 0 && this.#spentSteps < SLICE_STEPS;
+    return this.#unreleasedCount === 0 && this.#ready.count === 0 && this.#spentSteps < SLICE_STEPS;
   }
 
   /**
-   * Queues an item, to be sent once this turn's writes are logged or committed.
-   * If the turn is undone, its keyspace events and script messages are dropped.
+   * Queues a message of `slot`, to be sent once this turn's writes in that slot are logged or committed.
+   * If the turn is undone or its commit fails, the message is dropped.
    */
-  add(item: Item): void {
-    const { turn, table } = this.#deps;
-    const last = this.#batches.at(-1);
-    if (last?.turn === turn.reply) {
-      last.items.push(item);
-      return;
+  add(item: Publication | KeyEvent, slot: number): void {
+    const leadership = this.#deps.leadershipOf(slot);
+    const before = this.#lastOfSlot.get(slot);
+    if (this.#openTurn !== this.#deps.turn.number) this.#open.clear();
+    this.#openTurn = this.#deps.turn.number;
+    let batch = this.#open.get(leadership);
+    if (batch === undefined || batch.number < (before?.number ?? 0)) {
+      batch = this.#begin(leadership);
+      this.#open.set(leadership, batch);
     }
-    const batch: Batch = { turn: turn.reply, items: [item] };
-    this.#batches.push(batch);
-    // Close the batch when the turn ends. `batch.turn` identifies the turn by its reply buffer.
-    // That buffer is reused two turns later, and that turn must not append to this batch.
-    turn.whenSafe(NO_DEPENDENCY, () => {
-      batch.turn = undefined;
-    });
-    turn.whenCommitted(table, (error) => {
-      batch.isKept = error === undefined;
-      for (let first = this.#batches[0]; first?.isKept !== undefined; first = this.#batches[0]) {
-        this.#batches.shift();
-        this.#release(first.items, first.isKept);
-      }
-    });
+    batch.items.push(item);
+    if (before === batch) return;
+    this.#lastOfSlot.set(slot, batch);
+    batch.slots.push(slot);
+    if (before === undefined) return;
+    before.successors.push(batch);
+    batch.awaitedCount++;
+  }
+
+  /** Queues a client's PUBLISH. `publish` is called even if a commit fails. */
+  addPublish(publish: () => void): void {
+    this.#open.clear();
+    this.#begin(undefined).items.push(publish);
   }
 
   /**
@@ -102,6 +123,28 @@ export class Outbox {
       this.#sendReady();
       this.#deps.onSent();
     }, this.#deps.table);
+  }
+
+  /** Returns a new batch that waits for `leadership`, or without one for all groups of the table. */
+  #begin(leadership: Leadership | undefined): Batch {
+    const { turn, table } = this.#deps;
+    const number = ++this.#batchCount;
+    const batch: Batch = { number, items: [], slots: [], successors: [], awaitedCount: 1, isKept: false };
+    this.#unreleasedCount++;
+    turn.whenCommitted(leadership ?? table, (error) => this.#settle(batch, error === undefined));
+    return batch;
+  }
+
+  #settle(settled: Batch, isKept: boolean): void {
+    settled.isKept = isKept;
+    const due = [settled];
+    for (const batch of due) {
+      if (--batch.awaitedCount > 0) continue;
+      this.#unreleasedCount--;
+      for (const slot of batch.slots) if (this.#lastOfSlot.get(slot) === batch) this.#lastOfSlot.delete(slot);
+      for (const successor of batch.successors) due.push(successor);
+      this.#release(batch.items, batch.isKept);
+    }
   }
 
   #release(items: readonly Item[], isLogged: boolean): void {

@@ -3,7 +3,7 @@
  * nodes only look up names.
  *
  * Invariants
- * 1. The messages that one table publishes on this node reach each subscriber in order, and at most once.
+ * 1. The messages that one table publishes on this node reach each subscriber at most once, in the order of outbox.ts.
  * 2. A PUBLISH waits while its table has too much queued for a live destination node.
  *    The bus therefore never drops a PUBLISH, however many clients publish.
  */
@@ -14,6 +14,7 @@ import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/changes/announcer.ts";
+import type { Leadership } from "../../shard/replica/leaderships.ts";
 import { MAX_NAME_BYTES, type SentPublication } from "../../wire/bus/pubsub.ts";
 import type { Audience } from "./audience.ts";
 import { publicationsOf, visitorsOf } from "./event-channels.ts";
@@ -38,6 +39,9 @@ export interface PublisherDeps {
   readonly backlog: Backlog;
   readonly classesOf: (table: TableId) => number;
   readonly nameOf: (table: TableId) => string | undefined;
+  /** Returns the slot whose write has caused an event or a script's message. */
+  readonly slotOf: (table: TableId, what: Publication | KeyEvent) => number;
+  readonly leadershipOf: (table: TableId, slot: number) => Leadership | undefined;
 }
 
 /** The result of PUBLISH: the number of subscribers, or an error text. */
@@ -73,7 +77,7 @@ export class Publisher {
     if (this.#interests.of(table) === undefined) return 0;
     const outbox = this.#outboxOf(table);
     if (outbox.isClear) return this.#publishNow(table, publication);
-    return new Promise((resolve) => outbox.add(() => resolve(this.#publishNow(table, publication))));
+    return new Promise((resolve) => outbox.addPublish(() => resolve(this.#publishNow(table, publication))));
   }
 
   countListeners(table: TableId, publication: Publication): Published {
@@ -82,7 +86,7 @@ export class Publisher {
   }
 
   announce(table: TableId, what: Publication | KeyEvent): void {
-    if (this.isHeard(table)) this.#outboxOf(table).add(what);
+    if (this.isHeard(table)) this.#outboxOf(table).add(what, this.#deps.slotOf(table, what));
   }
 
   /** Whether the table has any subscriber, including clients of other tables that listen to its keyspace events. */
@@ -176,6 +180,7 @@ export class Publisher {
       table,
       turn: this.#deps.turn,
       backlog: this.#deps.backlog,
+      leadershipOf: (slot) => this.#deps.leadershipOf(table, slot),
       send: (what) => ("key" in what ? this.#sendEvent(table, what) : this.#sendAll(table, [what])),
       onSent: () => {
         this.#local.flush();

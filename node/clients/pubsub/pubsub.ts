@@ -6,6 +6,7 @@ import type { TimeAccount } from "../../base/time/time-account.ts";
 import type { Calls } from "../../calls/calls.ts";
 import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
+import { type SlotLayout, slotOf } from "../../meta/slot.ts";
 import type { WorkingMemory } from "../../resp/working-memory.ts";
 import type { Announcer, Publication } from "../../shard/changes/announcer.ts";
 import { EventSettings } from "./event-settings.ts";
@@ -44,7 +45,15 @@ export class PubSub implements Announcer {
     this.interests = new Interests(calls);
     const classesOf = (table: TableId) => this.settings.classesOf(table);
     const nameOf = (table: TableId) => tables.get(table)?.name;
-    this.publisher = new Publisher(this.interests, { bus, turn, backlog, classesOf, nameOf });
+    this.publisher = new Publisher(this.interests, {
+      bus,
+      turn,
+      backlog,
+      classesOf,
+      nameOf,
+      slotOf: (table, what) => ("key" in what ? slotOfEvent(what, tables.get(table)) : calls.committingSlot),
+      leadershipOf: (table, slot) => calls.leadershipOf(table, slot),
+    });
     calls.useAnnouncer(this);
     tables.onUpdate(() => {
       for (const subscriber of this.active) subscriber.closeIfTableIsGone();
@@ -87,4 +96,8 @@ export class PubSub implements Announcer {
     const { channel, pattern, shard } = this.interests.localCounts;
     return { pubsub_channels: channel, pubsub_patterns: pattern, pubsubshard_channels: shard };
   }
+}
+
+function slotOfEvent({ key }: KeyEvent, layout: SlotLayout | undefined): number {
+  return layout === undefined ? 0 : slotOf(Buffer.from(key, "latin1"), 0, key.length, layout);
 }

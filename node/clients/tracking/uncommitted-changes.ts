@@ -46,7 +46,7 @@ export class UncommittedChanges {
         if (this.#batches.get(table) === batch) this.#batches.delete(table);
         // Send the invalidations after all replies of this turn. If the replies are held until a commit, hold the invalidations
         // for the same commit. Otherwise the writing client could get its reply a turn before they are sent.
-        turn.atEnd(() => (lapse === undefined ? notifyAll() : lapse.gate.holdForTable(table, notifyAll)));
+        turn.atEnd(() => (lapse === undefined ? notifyAll() : lapse.gate.holdForCommit(table, notifyAll)));
       },
     });
   }

@@ -19,6 +19,10 @@ export class HeldTables implements ScriptRuns {
     this.#leading = leading;
   }
 
+  get committingSlot(): number {
+    return this.#node.committingSlot;
+  }
+
   useHost(host: ScriptHost): void {
     this.#node.scripts = host;
   }

@@ -46,6 +46,8 @@ export interface HeldTable {
 }
 
 export interface ScriptRuns {
+  /** The slot to which the script or EXEC was routed whose `afterCommit` callbacks are running. Valid only in such a callback. */
+  readonly committingSlot: number;
   /** Reserves the table for a long script or EXEC, and begins its transaction. This node must serve the slot `at`. */
   hold(at: { readonly table: TableId; readonly slot: number }, reach: TableReach): HeldTable;
   useHost(host: ScriptHost): void;

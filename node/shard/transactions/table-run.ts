@@ -483,6 +483,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     shares.length = 0;
     this.#node.executedCount += this.#executedCount;
     for (const { slot } of changed) slot.notifyWatchers();
+    this.#node.committingSlot = this.#home.log.slot;
     for (const run of this.#afterCommit ?? []) run();
     this.chargeCalls();
   }

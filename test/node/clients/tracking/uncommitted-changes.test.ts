@@ -10,8 +10,8 @@ const TABLE = tableId(1);
 
 function setUp() {
   const held: Settle[] = [];
-  const hold = (_: number, settle: Settle) => void held.push(settle);
-  const gate = { endTurn: () => false, findBlocker: () => "lease", hold, holdForTable: hold };
+  const hold = (_: unknown, settle: Settle) => void held.push(settle);
+  const gate = { endTurn: () => false, findBlocker: () => "lease", hold, holdForCommit: hold };
   const turn = new Turn(() => undefined, expect.unreachable as (error: unknown) => void, { memory: testMemory, gate });
   const changes = new UncommittedChanges({ turn } as Calls);
   const sent: string[] = [];

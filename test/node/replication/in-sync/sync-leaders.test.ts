@@ -260,6 +260,71 @@ describe("while a write is unconfirmed", () => {
   });
 });
 
+describe("in a Spread table whose slots have different followers", () => {
+  /** Slot 3, with the key `a`, has its follower on node 2. The other slots have theirs on node 1. */
+  async function openWithListener() {
+    const cluster = await SyncNodes.open({ marks: ["member", "member", "member"], table: SPREAD });
+    const all = present(cluster.nodes.topology.value.assignments.get(tableId(1)), "the slots");
+    const keep = (nodesOf: (slot: number) => number[]) =>
+      cluster.change((_, slot) => ({
+        replicas: all[slot]?.replicas.filter((_, i) => nodesOf(slot).includes(i)) ?? [],
+      }));
+    keep((slot) => [0, slot === 3 ? 2 : 1]);
+    await cluster.settle();
+    await cluster.passUntil(() => cluster.isConfirmed);
+    const listener = cluster.client();
+    await listener.askAll(["CONFIG SET notify-keyspace-events KA", "HELLO 3", "PSUBSCRIBE *"]);
+    const heard = () =>
+      listener.pushes.map((push) =>
+        (push as string[])
+          .slice(2)
+          .join(" ")
+          .replace(/^__.*__:/, ""),
+      );
+    return { cluster, keep, heard };
+  }
+
+  it("a slot that waits for its follower neither delays nor loses the events and messages of the others", async () => {
+    const { cluster, heard } = await openWithListener();
+    cluster.holdAcks((node) => node === 2);
+    const held = await cluster.write(cluster.client(), "SET a 1\r\n");
+    const client = cluster.client();
+    const script = "redis.call('incr', KEYS[1]) redis.call('publish', 'news', 1)";
+    await client.pipeline(["SET", "b", "1"], ["EVAL", script, "1", "c"]);
+    await cluster.settle();
+    expect(heard()).toEqual(["b set", "c incrby", "news 1"]);
+    await cluster.pass(STALL_MS);
+    await held.expect(UNKNOWN);
+    await client.call("DEL b");
+    await cluster.settle();
+    expect(heard().slice(3)).toEqual(["b del"]);
+    cluster.nodes.complaints.length = 0;
+  });
+
+  it("a PUBLISH waits for earlier events, but does not hold up later ones", async () => {
+    const { cluster, heard } = await openWithListener();
+    cluster.holdAcks((node) => node === 2);
+    await cluster.write(cluster.client(), "SET a 1\r\nPUBLISH news 1\r\n");
+    await cluster.client().call("SET b 1");
+    cluster.releaseAcks();
+    await waitFor(() => heard().length === 3);
+    expect(heard()).toEqual(["b set", "a set", "news 1"]);
+  });
+
+  it("a key's events keep their order when its slot gets another follower", async () => {
+    const { cluster, keep, heard } = await openWithListener();
+    cluster.holdAcks((node) => node === 1);
+    await cluster.write(cluster.client(), "SET c 1\r\n");
+    await cluster.write(cluster.client(), "SET b 1\r\n");
+    keep((slot) => (slot === 0 ? [0] : [0, slot === 3 ? 2 : 1]));
+    await cluster.settle();
+    await cluster.client().call("DEL b");
+    cluster.releaseAcks();
+    await waitFor(() => heard().length === 3);
+    expect(heard()).toEqual(["c set", "b set", "b del"]);
+  });
+});
+
 it("a command that stages a large value gets NOREPLICAS once nothing is confirmed for too long", async () => {
   const cluster = await SyncNodes.open();
   const client = cluster.client();

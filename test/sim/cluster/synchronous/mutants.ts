@@ -110,7 +110,7 @@ export const SYNCHRONOUS_MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "publish-past-gate": {
     file: "node/calls/scheduling/turn.ts",
-    edits: [["lapse ? lapse.gate.holdForTable(table, settle) : settle(error)", "settle(error)"]],
+    edits: [["lapse ? lapse.gate.holdForCommit(scope, settle) : settle(error)", "settle(error)"]],
     foundBy: /^early message/,
     story: "cuts",
   },
