@@ -13,6 +13,7 @@
  * 5. If the slot's in-sync set has members, these rules replace 1 and 4:
  *    - A member that is not suspect has every acknowledged write. It needs no answers, and only ever extends its log.
  *    - Any other candidate must hear such a member, or all members. Only a member's log may replace a part of its own.
+ *    - After a user has accepted data loss, the set says nothing about who has which writes. Invariant 1 then holds again.
  */
 
 import type { NodeId } from "../../meta/ids.ts";
@@ -56,6 +57,8 @@ export interface CandidateView {
   /** Whether the candidate's own log may have lost acknowledged writes in a power cut (replicas/suspect-replicas.ts). */
   readonly isSuspect?: boolean;
   readonly isSetMember?: boolean;
+  /** Whether a user has accepted data loss in this slot. That makes the candidate the only member, whatever its log has. */
+  readonly acceptsLoss?: boolean;
 }
 
 export type CandidateStep =
@@ -114,7 +117,8 @@ function hasHeardSet(view: CandidateView): boolean {
  * One of a later term may make it cut a slot's entries, and so a part of a transaction.
  */
 function mayFetch(view: CandidateView, other: OtherReplica, last: LogPosition): boolean {
-  return !hasSet(view) || last.term === view.last.term || (other.isSetMember === true && !isComplete(view));
+  if (!hasSet(view) || view.acceptsLoss) return true;
+  return last.term === view.last.term || (other.isSetMember === true && !isComplete(view));
 }
 
 function hasHeardEnough(view: CandidateView): boolean {

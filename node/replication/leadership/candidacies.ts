@@ -265,6 +265,7 @@ export class Candidacies {
       minInSync: minInSyncOf(wanted),
       isSuspect: this.#isSuspect(candidate),
       isSetMember: wanted.isSetMember,
+      acceptsLoss: wanted.acceptsLoss,
       others: candidate.others.map((other) => ({
         node: other.node,
         standing: other.standing,

@@ -4,6 +4,7 @@ import { expect, it } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { commandNamed } from "../../../node/commands/registry.ts";
 import { hashLayout } from "../../../node/meta/slot.ts";
+import type { Replica } from "../../../node/meta/topology/topology.ts";
 import { ReplyWriter } from "../../../node/resp/reply.ts";
 import { testMemory } from "../../support/limits/test-memory.ts";
 import { NODE_COUNT, ScriptedReplicas, SLOT_COUNT, TABLE } from "../../support/replication/scripted-replicas.ts";
@@ -208,6 +209,32 @@ it("a set member that has lost its replica fetches another member's log before i
   await cluster.heal();
   expect([index > 20, cluster.replica(0, 0).last.index]).toEqual([true, index + 1]);
 });
+
+it.each(["log", "snapshot"])(
+  "a leader that accepts data loss takes later terms from a reachable replica outside the set, by its %s",
+  async (way) => {
+    const cluster = await ScriptedReplicas.start({ isPrompt: true, slotCount: 1 });
+    cluster.write(0, 20);
+    await cluster.pass(2500);
+    await cluster.crashNode(0, "kill");
+    cluster.elect(0, 2);
+    await cluster.passUntil(() => cluster.leaderReplica(0)?.shard.isServing === true);
+    cluster.write(0, 30);
+    await cluster.pass(200);
+    if (way === "snapshot") await cluster.finish(cluster.machine(1).dropLog());
+    const { index } = cluster.replica(0, 1).last;
+    await cluster.crashNode(2, "kill");
+    const replicas = cluster.assignments[0]?.replicas.map((one, i) => (i === 0 ? { ...one, isSetMember: true } : one));
+    cluster.change(0, { term: 1000, leader: 0, replicas: replicas as Replica[], acceptsLoss: true });
+    await cluster.startNode(0);
+    cluster.connect();
+    await cluster.passUntil(() => cluster.leaderReplica(0)?.shard.isServing === true);
+    expect([index > 50, cluster.replica(0, 0).last.index]).toEqual([true, index + 1]);
+    await cluster.heal();
+    expect(cluster.machine(1).plane.lostEntryCount).toBe(0);
+    await cluster.expectAgreement();
+  },
+);
 
 it("new slots get leaders immediately, without waiting for peer links", async () => {
   const cluster = new ScriptedReplicas({ seed: 12 });
