@@ -11,8 +11,9 @@ import type {
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
 import { type ClusterState, findNode, findTable, unfitnessOf } from "../core/cluster-state.ts";
-import { changeSlots } from "../core/slot-changes.ts";
+import { changeSlots, type PlacedSlot } from "../core/slot-changes.ts";
 import { isLed } from "../core/status.ts";
+import { groupSlots } from "../core/together.ts";
 import { hasLongBacklog } from "../failover/core/backlogs.ts";
 import {
   explainBlocker,
@@ -22,6 +23,7 @@ import {
   slotsToReplace,
 } from "../failover/core/failover.ts";
 import { countRelief, nameSuccessors, relieveNode } from "../failover/core/hand-overs.ts";
+import { canHearSet } from "../in-sync/core/leader-waits.ts";
 import { ledAfterLoss } from "../in-sync/core/set-starts.ts";
 import type { LeaderSession } from "../leader-session.ts";
 import { epochFault } from "../moves/core/node-steps.ts";
@@ -154,7 +156,7 @@ async function replaceLeader(
   // A reachable leader may be waiting for other replicas before it serves a slot.
   // A request that accepts data loss ends that wait.
   // These `resumed` slots keep their leader, but count as done.
-  const resumed = slots.filter(({ slot }) => isReachable && replacement.acceptsLoss && !isLed(slot, view));
+  const resumed = isReachable ? listResumed(state, replacement, view) : [];
   if (isReachable && replacement.to === replacement.node) return { moved: resumed.length, left: 0 };
   if (isReachable)
     for (const { id } of slots.flatMap(({ slot }) => slot.replicas)) leadership.leaveAlone(id, CHOSEN_MS);
@@ -188,11 +190,24 @@ async function replaceLeader(
  */
 function askLeader(state: ClusterState, replacement: Replacement, view: FailoverView): ClusterState {
   const slots = slotsToReplace(state, replacement);
-  const waiting = slots.filter(({ slot }) => replacement.acceptsLoss && !isLed(slot, view));
+  const waiting = listResumed(state, replacement, view);
   return changeSlots(nameSuccessors(state, { slots, to: replacement.to }, view), waiting, ({ slot }) => ({
     ...ledAfterLoss(slot, slot.replicas[slot.leader]?.id, view),
     acceptsLoss: true,
   }));
+}
+
+/**
+ * Lists the slots in which a reachable leader is to stop waiting. That leaves it as their only set member, so a request for a whole
+ * node skips the slots that will be served without a loss. A user who names a slot overrules that prediction.
+ */
+function listResumed(state: ClusterState, replacement: Replacement, view: FailoverView): PlacedSlot[] {
+  if (!replacement.acceptsLoss) return [];
+  const unled = slotsToReplace(state, replacement).filter(({ slot }) => !isLed(slot, view));
+  if (replacement.only !== undefined) return unled;
+  return groupSlots(state, unled)
+    .filter((group) => !group.every(({ slot }) => canHearSet(slot, view)))
+    .flat();
 }
 
 async function waitForChange(session: LeaderSession, replacement: Replacement): Promise<ClusterState> {

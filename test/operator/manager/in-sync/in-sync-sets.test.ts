@@ -3,7 +3,7 @@
 import { describe, expect, test } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import type { DropReason, SetChanges } from "../../../../node/meta/api/leadership-api.ts";
-import { REPLICA_CATCHING_UP, type TableSpec } from "../../../../node/meta/api/manager-api.ts";
+import { REPLICA_CATCHING_UP, REPLICA_COPYING, type TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import { hasSetMembers, setMarkOf } from "../../../../node/meta/topology/in-sync-set.ts";
 import { MIN_TERM_LEAP } from "../../../../node/meta/topology/voters.ts";
 import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
@@ -394,6 +394,47 @@ test("a suspect leader that waits for a member has a finding with that node, and
   await play.post(FAILOVER, { ...ACCEPTED, to: play.node(0).nodeId });
   expect([marksOf(play), notesOf(play)]).toEqual(["member out", ""]);
   expect(termOf(play)).toBeGreaterThan(MIN_TERM_LEAP);
+});
+
+describe("accepting data loss for a reachable leader that does not serve yet", () => {
+  async function restartLeader(arrange: (play: ScriptedNodes) => unknown): Promise<ScriptedNodes> {
+    const play = await start(3, { replicas: 3 }, MANUAL);
+    arrange(play);
+    await play.restart(0);
+    await play.pass(3000);
+    return play;
+  }
+  const acceptLoss = (play: ScriptedNodes, path = FAILOVER) =>
+    play.post(path, { ...ACCEPTED, to: play.node(0).nodeId });
+  const suspectAll = (play: ScriptedNodes) => [0, 1, 2].map((number) => suspect(play, number));
+  const kill = (play: ScriptedNodes) => Object.assign(play.node(2), { pulse: "gone" });
+
+  test.each<[string, (play: ScriptedNodes) => unknown]>([
+    ["has every write", kill],
+    ["can hear a member that has every write", (play) => [suspect(play, 0), kill(play)]],
+    ["can hear all members", suspectAll],
+  ])("leaves the set alone if the leader %s", async (_, arrange) => {
+    const play = await restartLeader(arrange);
+    const term = termOf(play);
+    expect(await acceptLoss(play)).toMatchObject({ moved: 0, left: 0 });
+    expect([marksOf(play), termOf(play)]).toEqual(["member member member", term]);
+  });
+
+  test.each<[string, (play: ScriptedNodes) => unknown]>([
+    ["down", kill],
+    ["cut off from the leader", (play) => play.cut(0, 2)],
+    ["copying", (play) => Object.assign(play.node(2), { followerState: REPLICA_COPYING })],
+  ])("ends the wait if all members are suspect, and one is %s", async (_, arrange) => {
+    const play = await restartLeader((play) => [suspectAll(play), arrange(play)]);
+    expect(await acceptLoss(play)).toMatchObject({ moved: 2, left: 0 });
+    expect(marksOf(play)).toBe("member out out");
+  });
+
+  test("always ends the wait of a slot that the user names", async () => {
+    const play = await restartLeader(suspectAll);
+    expect(await acceptLoss(play, "/v1/tables/t/slots/0/failover")).toMatchObject({ moved: 2, left: 0 });
+    expect(marksOf(play)).toBe("member out out");
+  });
 });
 
 describe("a manager whose metadata may be restored", () => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { REPLICA_CATCHING_UP } from "../../../../../node/meta/api/manager-api.ts";
+import { REPLICA_CATCHING_UP, REPLICA_COPYING } from "../../../../../node/meta/api/manager-api.ts";
 import { describeFinding } from "../../../../../operator/diagnosis/finding.ts";
 import { explainBlocker } from "../../../../../operator/manager/failover/core/failover.ts";
 import type { LossView } from "../../../../../operator/manager/failover/core/loss-window.ts";
@@ -56,15 +56,17 @@ test.each([
     const { leadership } = play.session;
     const viewOf = leadership.viewOf.bind(leadership);
     // Node 1 has not begun to lead three of its slots in their current term, so their followers have no replication stream.
+    // It waits there, because it is suspect, and those followers are still receiving a snapshot.
     leadership.viewOf = (state) => {
       const view = viewOf(state);
       const positionOf: LossView["positionOf"] = (id) => {
         const position = view.positionOf(id);
         const replica = waiting.find((one) => one.id === id);
         const isWaiting = replica && (replica.node !== nodeId || position?.term === 1);
-        return position && isWaiting ? { ...position, state: REPLICA_CATCHING_UP } : position;
+        const shown = replica?.node === nodeId ? REPLICA_CATCHING_UP : REPLICA_COPYING;
+        return position && isWaiting ? { ...position, state: shown } : position;
       };
-      return { ...view, positionOf };
+      return { ...view, positionOf, isSuspect: ({ id }) => waiting.some((one) => one.id === id) };
     };
     const request = { acceptsDataLoss: true, ...(isStaying && { to: nodeId }) };
     expect(await play.post("/v1/nodes/demo-nodes-1/failover", request)).toMatchObject(reply);
