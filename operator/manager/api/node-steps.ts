@@ -3,7 +3,7 @@
 import type { ErrorReply } from "../../../node/base/auth/error-reply.ts";
 import type { DrainRequest, NodeStepReply, RetireRequest } from "../../../node/meta/api/node-steps-api.ts";
 import { findNode } from "../core/cluster-state.ts";
-import { judgeCover } from "../failover/core/complete-followers.ts";
+import { judgeCover, listHeirs } from "../failover/core/complete-followers.ts";
 import { drainNode, retireNode } from "../moves/core/node-steps.ts";
 import { describeOneNode, type Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
@@ -20,15 +20,16 @@ export async function answerRetire(question: Question, idOrName: string, request
   const mayBeAlive: Parameters<typeof retireNode>[2]["mayBeAlive"] = (node) =>
     request.isForced ? session.liveness.mayBeAlive(node) : session.liveness.wasHeardLately(node);
   const node = findNode(question.state, idOrName)?.node;
-  const reply = await step(question, idOrName, (state) =>
-    retireNode(state, idOrName, {
+  const reply = await step(question, idOrName, (state) => {
+    const view = session.leadership.viewOf(state);
+    return retireNode(state, idOrName, {
       request,
-      observed,
+      observed: { ...observed, listComplete: (slot) => listHeirs(state, slot, view) },
       copies,
-      isCovered: judgeCover(state, { view: session.leadership.viewOf(state), isPresent: copies.isAlive }),
+      isCovered: judgeCover(state, { view, isPresent: copies.isAlive }),
       mayBeAlive,
-    }),
-  );
+    });
+  });
   if (damage !== undefined && node !== undefined) {
     const refusal = reply.status === 200 ? {} : { refusal: explainRefusal(reply.body as ErrorReply) };
     session.setbacks.noteDamage(node, { damage, ...refusal, nowMs: question.nowMs });

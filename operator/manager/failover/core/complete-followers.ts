@@ -88,6 +88,14 @@ export function findCompleteInSet(state: ClusterState, slot: SlotAssignment, vie
   );
 }
 
+/**
+ * Like `findCompleteInSet`, for the time after the leader's retirement.
+ * The slot then has no leader, so a follower outside the set needs every member's stop record.
+ */
+export function listHeirs(state: ClusterState, slot: SlotAssignment, view: CompletenessView): Replica[] {
+  return findCompleteInSet(state, { ...slot, leader: -1 }, view);
+}
+
 /** The verdicts of `hasLaterTopology`. A failover asks once for each slot, with the same view. */
 const LATER_TOPOLOGIES = new WeakMap<CompletenessView, boolean>();
 
@@ -118,8 +126,7 @@ export function judgeCover(state: ClusterState, witnesses: Witnesses): (placed: 
     const { table, slot } = placed;
     const complete = findCompleteFollowers(state, placed, witnesses);
     if (hasSetMembers(slot)) {
-      // Retiring leaves the slot without a leader, and a follower outside the set then needs every member's stop record.
-      const heirs = findCompleteInSet(state, { ...slot, leader: -1 }, witnesses.view);
+      const heirs = listHeirs(state, slot, witnesses.view);
       return complete.some((replica) => heirs.includes(replica));
     }
     return complete.length > 0 && (!wantsTogether(state, table) || complete.length === slot.replicas.length - 1);

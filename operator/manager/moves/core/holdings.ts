@@ -5,9 +5,10 @@ import type { NodeId } from "../../../../node/meta/ids.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { canSpare } from "../../consensus/core/majorities.ts";
 import { type ClusterState, isRetired, type Observations } from "../../core/cluster-state.ts";
-import { chooseSuccessor, isAhead } from "../../core/plan.ts";
+import { chooseSuccessor, isAhead, type SuccessorView } from "../../core/plan.ts";
 import { usesSet } from "../../core/set-standing.ts";
 import { findSlots, type PlacedSlot, slotsLedBy } from "../../core/slot-changes.ts";
+import { commonNodes, wantsTogether } from "../../core/together.ts";
 
 /** The node's replica counts for each table that it holds, highest count first. */
 export function holdingsOf(state: ClusterState, node: NodeId): TableHolding[] {
@@ -56,19 +57,20 @@ export function slotsNeedingVote(state: ClusterState, node: NodeId, observed: Ob
 /**
  * Counts, by table, the slots that would be left without a leader if the node were retired.
  * The node leads these slots, and no successor can be chosen, for example because another replica's node is down.
- * @param known.isCovered whether a follower has every acknowledged write. In a slot with an in-sync set, that follower can lead.
+ * In a `Together` table with in-sync sets, one node must be able to lead them all, as `onOneNode` in core/plan.ts demands.
  */
-export function slotsWithoutSuccessor(
-  state: ClusterState,
-  node: NodeId,
-  { observed, isCovered }: { readonly observed: Observations; readonly isCovered: (placed: PlacedSlot) => boolean },
-): SlotsOfTable[] {
+export function slotsWithoutSuccessor(state: ClusterState, node: NodeId, observed: SuccessorView): SlotsOfTable[] {
   const isMember = (other: NodeId) => other !== node && state.nodes.has(other) && !isRetired(state, other);
-  const hasSuccessor = (placed: PlacedSlot) =>
-    placed.slot.consensus !== undefined ||
-    chooseSuccessor(placed.slot, isMember, observed) >= 0 ||
-    (usesSet(placed.slot) && isCovered(placed));
-  const stuck = slotsLedBy(state, node).filter((placed) => !hasSuccessor(placed));
+  const followersOf = ({ slot }: PlacedSlot) => slot.replicas.filter((one) => isMember(one.node) && !one.isLearner);
+  const led = slotsLedBy(state, node).filter(({ slot }) => slot.consensus === undefined);
+  const stuck = [...Map.groupBy(led, ({ table }) => table)].flatMap(([table, slots]) => {
+    const isBound = wantsTogether(state, table) && slots.some(({ slot }) => usesSet(slot));
+    const shared = isBound ? commonNodes(slots, followersOf) : [];
+    const canLeadAll = (heir: NodeId) =>
+      slots.every(({ slot }) => chooseSuccessor(slot, (one) => one === heir, observed) >= 0);
+    if (shared.length > 0 && !shared.some(canLeadAll)) return slots;
+    return slots.filter(({ slot }) => chooseSuccessor(slot, isMember, observed) < 0);
+  });
   return countByTable(state, stuck);
 }
 

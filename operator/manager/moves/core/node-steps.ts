@@ -20,6 +20,7 @@ import {
   resumeMoves,
   withEntry,
 } from "../../core/cluster-state.ts";
+import type { SuccessorView } from "../../core/plan.ts";
 import { leaderNodeOf, type PlacedSlot } from "../../core/slot-changes.ts";
 import { confirmDeclaration } from "../../recovery/core/stale-declarations.ts";
 import { isBeingReplaced } from "../../replacement/core/replacement-marks.ts";
@@ -86,7 +87,7 @@ export function retireNode(
   idOrName: string,
   input: {
     readonly request: RetireRequest;
-    readonly observed: Observations;
+    readonly observed: SuccessorView;
     /** The view used to check that other nodes have a copy of the data. It is `observed`, with damaged nodes counted as down. */
     readonly copies?: Observations;
     /** Whether the slot's followers have every write that the node acknowledged as its leader. Defaults to false. */
@@ -109,7 +110,7 @@ export function retireNode(
   const isDamaged = request.damage !== undefined;
   const fault = request.isForced ? lossFault(state, node, { copies, isCovered, isDamaged }) : drainFault(state, node);
   // Do not retire a damaged node whose slots would get no successor. Serving its readable data is better than having no leader.
-  const stuck = fault === undefined && isDamaged ? stuckFault(state, node, { observed, isCovered }) : undefined;
+  const stuck = fault === undefined && isDamaged ? stuckFault(state, node, observed) : undefined;
   if (stuck) return stuck;
   return fault ?? change(state, record, { state: "retired", drainedBy: record.drainedBy });
 }
@@ -161,12 +162,8 @@ function majorityFault(state: ClusterState, node: TopologyNode, observed: Observ
   return refuse("HoldsReplicas", message);
 }
 
-function stuckFault(
-  state: ClusterState,
-  node: TopologyNode,
-  known: Parameters<typeof slotsWithoutSuccessor>[2],
-): StepResult | undefined {
-  const stuck = slotsWithoutSuccessor(state, node.id, known);
+function stuckFault(state: ClusterState, node: TopologyNode, observed: SuccessorView): StepResult | undefined {
+  const stuck = slotsWithoutSuccessor(state, node.id, observed);
   if (stuck.length === 0) return undefined;
   const tables = listTables(stuck.map(({ table, slots }) => `${table}: ${countOf(slots, "slot")}`));
   const message = `no replica can take over the slots of node ${node.name} (${tables}) until the other nodes that hold them are back`;

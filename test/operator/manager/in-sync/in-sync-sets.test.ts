@@ -380,6 +380,27 @@ describe("after the leader's death", () => {
     expect(play.leads.slice(1, 3)).toEqual([0, 0]);
     expect(notesOf(play)).toContain("--accept-data-loss");
   });
+
+  test.each([
+    ["Together", 1, true],
+    ["Together", 2, false],
+    ["Spread", 2, true],
+  ] as const)(
+    "a damaged leader of a %s table, with drops on %i nodes, is retired only if its slots can be led: %s",
+    async (leaders, second, isRetired) => {
+      const play = await start(3, { replicas: 3 }, MANUAL);
+      const [one, two] = [requestOf(play, 1, "stopping"), requestOf(play, second, "stopping")];
+      await send(play, { ...one, drops: [one.drops[0], two.drops[1]] });
+      play.node(0).pulse = "gone";
+      await declare(play, { replicas: 3, leaders });
+      await play.pass(10_000);
+      const reply = await play.post("/v1/nodes/demo-nodes-0/retire", { isForced: true, damage: "EIO" });
+      const refusal = { error: { message: expect.stringContaining("no replica can take over") } };
+      expect(reply).toMatchObject(isRetired ? { node: { state: "retired" } } : refusal);
+      await play.pass(3000);
+      expect([play.leads[0], play.slots.every(leaderNodeOf)]).toEqual([isRetired ? 0 : 2, true]);
+    },
+  );
 });
 
 test("a suspect leader that waits for a member has a finding with that node, and a user can end the wait", async () => {

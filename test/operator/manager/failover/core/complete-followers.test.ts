@@ -14,7 +14,11 @@ import { withLevel } from "../../../../../operator/manager/core/feature-level.ts
 import { planState } from "../../../../../operator/manager/core/plan.ts";
 import { raiseTerms, recordStart } from "../../../../../operator/manager/core/registration.ts";
 import { changeSlots, findSlots } from "../../../../../operator/manager/core/slot-changes.ts";
-import { findCompleteInSet, judgeCover } from "../../../../../operator/manager/failover/core/complete-followers.ts";
+import {
+  findCompleteInSet,
+  judgeCover,
+  listHeirs,
+} from "../../../../../operator/manager/failover/core/complete-followers.ts";
 import { explainBlocker } from "../../../../../operator/manager/failover/core/failover.ts";
 import { type NodeReport, planLeases } from "../../../../../operator/manager/failover/core/leases.ts";
 import type { LossView } from "../../../../../operator/manager/failover/core/loss-window.ts";
@@ -85,7 +89,7 @@ function refusalOf(scene: Scene): string | undefined {
   const { state, view } = setUp(scene);
   const result = retireNode(state, ABSENT, {
     request: { expectedEpoch: state.epoch, isForced: true, damage: "EIO" },
-    observed: view,
+    observed: { ...view, listComplete: (slot) => listHeirs(state, slot, view) },
     isCovered: judgeCover(state, { view, isPresent: view.isAlive }),
     mayBeAlive: () => false,
   });
