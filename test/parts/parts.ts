@@ -90,7 +90,7 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
   ),
   "kube-upgrade": onKubernetes(
     "upgrade upgrade-steps",
-    "a cluster of 0.5.0 is stopped and upgraded, and one of 0.7.0 rolls",
+    "a cluster of 0.5.0 is stopped and upgraded, and one of 0.7.0 rolls forward and back",
   ),
   "kube-backup": onKubernetes("backup", "a restore from S3, and a rebuilt etcd"),
   "kube-standby": onKubernetes("standby", "a standby in another namespace, a planned switch and a disaster"),
