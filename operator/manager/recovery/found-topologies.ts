@@ -155,6 +155,7 @@ export class FoundTopologies {
         isHeard: (node) => heartbeats.of(node) !== undefined,
         positionOf: (replica) => heartbeats.positionOf(replica),
         keptEpochOf: (node) => heartbeats.of(node)?.keptEpoch ?? 0,
+        knownEpochOf: (node) => heartbeats.of(node)?.knownEpoch,
         wasDeclared: (table) => this.#declared.has(table),
         wasAccessDeclared: (table) => this.#withAccess.has(table),
       });

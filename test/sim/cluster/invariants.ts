@@ -39,7 +39,7 @@ export class Invariants {
   readonly #world: SimulatedWorld;
   readonly #walks: ReplicaWalks;
   readonly #sets: SetInvariants;
-  readonly #history = new History();
+  #history = new History();
   /** The latest node that was allowed to serve each slot, and its term, by `slotKey`. */
   readonly #leaders = new Map<number, { readonly term: number; readonly node: NodeProcess }>();
   /** The checksum of each entry, by `slotKey`, and then by term and index. */
@@ -86,6 +86,12 @@ export class Invariants {
       this.#sets.checkNode(node);
       if (++walkCount % STREAMS_EVERY === 0 && node.process.isAlive) this.#checkStreams(node);
     };
+  }
+
+  /** Call this when the metadata is restored from before a failover, because the terms then start again from the restored ones. */
+  forgetTerms(): void {
+    this.#history = new History();
+    this.#leaders.clear();
   }
 
   #take(topology: Topology): void {

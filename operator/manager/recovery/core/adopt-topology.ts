@@ -19,7 +19,7 @@
  * 7. In a consistent table, a slot is taken from the node's topology, and keeps its term.
  *    Exception: the metadata wins if a majority of the voters has already stored a later topology from it.
  * 8. The marks of an in-sync set, and the leader that has waited for them, come from the node's topology.
- *    Exception: that leader has gone on with the metadata (adopt-sets.ts).
+ *    Exception: the slot may have acknowledged writes under the restored metadata (adopt-sets.ts).
  *
  * A topology is ignored if it was already merged, or is an earlier version of this metadata.
  */
@@ -77,6 +77,8 @@ export interface AdoptionInput {
   readonly positionOf: Observations["positionOf"];
   /** Returns the epoch of the topology on a node's disk. If this function is absent, 0 is assumed. */
   readonly keptEpochOf?: (node: NodeId) => number;
+  /** Returns the epoch of the topology that a node last used, or undefined if the node has not reported to this manager. */
+  readonly knownEpochOf?: (node: NodeId) => number | undefined;
 }
 
 /**
@@ -406,7 +408,7 @@ function mergeTable(
   const isMember = (node: NodeId) => state.nodes.has(node) && !isRetired(state, node);
   const wasReplaced = (slot: SlotAssignment) =>
     (state.settings.leases?.bars[leaderNodeOf(slot) ?? ""]?.epoch ?? 0) > found.epoch;
-  const evidence = { hasGoneOn: hasGoneOn(state, finding), isMember };
+  const evidence = { hasGoneOn: hasGoneOn(state, finding), mayHaveGoneOn: mayHaveGoneOn(state, finding), isMember };
   const slots = theirs.map((slot, i) => {
     const own = ours?.[i];
     // Keep the metadata's assignment if the slot has failed over since the metadata was restored.
@@ -440,6 +442,21 @@ function hasGoneOn(state: ClusterState, { found, input }: Finding): (replica: Re
   return ({ node }) => {
     const keptEpoch = input.keptEpochOf?.(node) ?? 0;
     return keptEpoch > found.epoch && !isUnknownEpoch(state, keptEpoch);
+  };
+}
+
+/**
+ * Like `hasGoneOn`, but also true for a node that has used such a topology without storing it, or may have done so.
+ * A node that has not reported may have got one from an earlier manager. Each manager leaves a gap, which shows if there was one.
+ */
+function mayHaveGoneOn(state: ClusterState, finding: Finding): (replica: Replica) => boolean {
+  const { found, input } = finding;
+  const hadEarlierManager = state.gaps.epochs.some(([first]) => first > found.epoch);
+  const hasStored = hasGoneOn(state, finding);
+  return (replica) => {
+    const known = input.knownEpochOf?.(replica.node);
+    const mayHaveUsed = known === undefined ? hadEarlierManager : known > found.epoch && !isUnknownEpoch(state, known);
+    return mayHaveUsed || hasStored(replica);
   };
 }
 

@@ -20,6 +20,7 @@ import {
 import {
   deathAfterDeath,
   idleFailover,
+  lateAfterRestore,
   lateLeader,
   outThenDeath,
   restoredMetadata,
@@ -61,6 +62,7 @@ const STORIES = new Map<Story, (nodes: number, course: number) => Partial<Shape>
   // With small segments, a clean stop may leave no write in the log.
   [damagedDisk, () => ({ planeOptions: { segmentBytes: 1024 * 1024 } })],
   [damagedLastCopy, (_, course) => (course % 3 === 0 ? ONE_NODE : { replicas: 2 })],
+  [lateAfterRestore, () => ({ nodes: 3, replicas: 3, leaders: "Together" })],
 ]);
 
 export const SYNCHRONOUS_STORIES: readonly string[] = [...STORIES.keys()].map(({ name }) => `${SYNCHRONOUS}/${name}`);

@@ -1,9 +1,11 @@
 /** Stories in which several faults meet, so that a wrong rule of the in-sync set would lose a write. */
 
 import { present } from "../../../../node/base/assert.ts";
+import type { Topology } from "../../../../node/meta/topology/topology.ts";
 import { hasSucceeded } from "../clients.ts";
 import { type Cluster, CONVERGE_MS } from "../cluster.ts";
 import { FAULTS } from "../faults.ts";
+import type { Machine } from "../machine.ts";
 import { MANAGER_HOSTS } from "../managers.ts";
 import { Transactions } from "../transactions.ts";
 import {
@@ -164,13 +166,30 @@ export async function staleRequests(cluster: Cluster): Promise<void> {
   await finishWithoutLoss(cluster);
 }
 
+/** Cuts all links of a machine, until the returned function is called. */
+function isolate(cluster: Cluster, { host }: Machine): () => void {
+  const others = [...MANAGER_HOSTS, ...cluster.machines.map((one) => one.host)].filter((other) => other !== host);
+  const repairs = others.map((other) => cutLink(cluster, host, other));
+  return () => {
+    for (const repair of repairs) repair();
+  };
+}
+
+/** Takes a snapshot of the metadata, and returns a function that restores it. */
+function copyMetadata({ world: { data } }: Cluster): () => void {
+  const copy = [...data.entries.values()].filter(({ lease }) => lease === undefined);
+  return () => {
+    data.apply({ compares: [], writes: [...data.entries.keys()].map((key) => ({ kind: "delete", key })) });
+    data.apply({ compares: [], writes: copy.map(({ key, value }) => ({ kind: "put", key, value })) });
+  };
+}
+
 /** The metadata is restored from a copy in which a follower that has since been dropped is a member, and the leader is dead. */
 export async function restoredMetadata(cluster: Cluster): Promise<void> {
   const { world, sets } = cluster;
-  const { data } = world;
   await world.pass(WARM_UP_MS);
   const [leader, follower] = replicasOfFirst(cluster);
-  const copy = [...data.entries.values()].filter(({ lease }) => lease === undefined);
+  const restore = copyMetadata(cluster);
   cutLink(cluster, leader.host, follower.host);
   await expectWrites(cluster, RESUMED_MS, [0]);
   await world.pass(world.pick([100, 1000]));
@@ -178,10 +197,49 @@ export async function restoredMetadata(cluster: Cluster): Promise<void> {
   FAULTS.kill(cluster, leader, UNTIL_THE_END_MS);
   await world.pass(4000);
   sets.isSuspended = true;
-  data.apply({ compares: [], writes: [...data.entries.keys()].map((key) => ({ kind: "delete", key })) });
-  data.apply({ compares: [], writes: copy.map(({ key, value }) => ({ kind: "put", key, value })) });
+  restore();
   await world.pass(10_000);
   sets.isSuspended = false;
   await expectWait(cluster, leader);
+  await finishWithoutLoss(cluster);
+}
+
+/**
+ * Only one node stores a failover before the metadata is restored: the successor, or another follower.
+ * That node returns late, after the former leader has dropped it and has acknowledged more writes.
+ */
+export async function lateAfterRestore(cluster: Cluster, course: number): Promise<void> {
+  const { world, sets, managers } = cluster;
+  await world.pass(WARM_UP_MS);
+  const [leader, ...followers] = replicasOfFirst(cluster);
+  const restore = copyMetadata(cluster);
+  const findSuccessor = (topology: Pick<Topology, "assignments"> | undefined) =>
+    followers.find((one) => one === cluster.leaderOf(topology?.assignments.values().next().value?.[0]));
+  const reconnectLeader = isolate(cluster, leader);
+  await world.pass(RESUMED_MS, () => findSuccessor(managers.session?.state) !== undefined);
+  const successor = present(findSuccessor(managers.session?.state), "a successor");
+  const other = present(
+    followers.find((one) => one !== successor),
+    "another follower",
+  );
+  const [late, early] = course % 2 === 0 ? [successor, other] : [other, successor];
+  FAULTS.kill(cluster, early, UNTIL_THE_END_MS);
+  await world.pass(RESUMED_MS, () => findSuccessor(late.kept) !== undefined);
+  // A follower that was only cut off is not suspect. A successor would still lead, until the manager has merged its topology.
+  const restarts = late === successor || course % 4 === 1;
+  if (restarts) FAULTS.kill(cluster, late, UNTIL_THE_END_MS);
+  const bringBack = restarts ? () => late.start() : isolate(cluster, late);
+  FAULTS.killManagers(cluster, leader, 5000);
+  await world.pass(4000);
+  sets.isSuspended = true;
+  restore();
+  cluster.invariants.forgetTerms();
+  reconnectLeader();
+  early.start();
+  await expectWrites(cluster, 30_000);
+  sets.isSuspended = false;
+  await world.pass(WARM_UP_MS);
+  bringBack();
+  await world.pass(WARM_UP_MS);
   await finishWithoutLoss(cluster);
 }

@@ -45,3 +45,39 @@ test("the term leaps if a follower was promoted by a stale mark, so that the los
   expect(leapIfStale(ours, slotOf(["member", "member"]))).toBe(ours);
   expect(leapIfStale(ours, slotOf(["member", "out"])).term).toBeGreaterThan(MIN_TERM_LEAP);
 });
+
+/** The first replica leads in the metadata and has gone on with it. The second leads in the node's topology. */
+test.each<[string, SetMark[], SetMark[], number, string]>([
+  [
+    "the successor was dropped since",
+    ["member", "out", "member"],
+    ["member", "member", "member"],
+    0,
+    "member out member",
+  ],
+  ["a follower was dropped since", ["member", "member", "out"], ["member", "member", "member"], 1, "member member out"],
+  ["each leader has dropped the other", ["member", "out", "member"], ["out", "member", "member"], 1, "out member out"],
+])(
+  "if both sides may have acknowledged writes, only a member of both stays one: %s",
+  (_what, our, their, ...wanted) => {
+    const sides = { ours: slotOf(our), theirs: slotOf(their, 1) };
+    const hasGoneOn = ({ node }: Replica) => node === nodeIdOf(0);
+    const { leader, replicas, term } = mergeSets(sides.theirs, sides, { hasGoneOn, isMember });
+    expect([leader, replicas.map(setMarkOf).join(" ")]).toEqual(wanted);
+    expect(term).toBeGreaterThan(MIN_TERM_LEAP);
+  },
+);
+
+test("a successor that has never stored its failover, and was dropped since, does not lead", () => {
+  const sides = { ours: slotOf(["member", "out", "out"]), theirs: slotOf(["out", "member", "member"], 1) };
+  const hasGoneOn = ({ node }: Replica) => node !== nodeIdOf(2);
+  const { term, ...slot } = mergeSets(sides.theirs, sides, { hasGoneOn, isMember });
+  expect(sides.ours).toMatchObject(slot);
+  expect(term).toBeGreaterThan(MIN_TERM_LEAP);
+});
+
+test("a set that has no members in the node's topology gets none", () => {
+  const sides = { ours: slotOf(["member", "member"]), theirs: slotOf(["out", "out"]) };
+  const evidence = { hasGoneOn: () => false, mayHaveGoneOn: () => true, isMember };
+  expect(mergeSets(sides.ours, sides, evidence)).toEqual(sides.theirs);
+});

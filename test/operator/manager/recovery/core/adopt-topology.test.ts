@@ -1,10 +1,13 @@
 import { describe, expect, test } from "vitest";
+import { MAX_FEATURE_LEVEL } from "../../../../../node/meta/protocol-version.ts";
 import { keepDisplaced } from "../../../../../node/meta/topology/displaced-tables.ts";
 import type { SlotAssignment, Topology, TopologyTable } from "../../../../../node/meta/topology/topology.ts";
 import { type ClusterState, findTable, toTopology } from "../../../../../operator/manager/core/cluster-state.ts";
 import { deleteTable, putCluster, putTable } from "../../../../../operator/manager/core/desired-state.ts";
+import { withLevel } from "../../../../../operator/manager/core/feature-level.ts";
 import { planState } from "../../../../../operator/manager/core/plan.ts";
 import { recordStart } from "../../../../../operator/manager/core/registration.ts";
+import { withOnlyMember } from "../../../../../operator/manager/in-sync/core/set-marks.ts";
 import {
   adoptTopology,
   isTooLarge,
@@ -184,6 +187,18 @@ describe("adopting a node's newer topology into restored metadata", () => {
     expect(findTable(adopt(restored, found), name)?.spec.access).toBeUndefined();
     const opened = adopt(put(restored, name, { access: "Open" }), found, { wasDeclared: () => true });
     expect(findTable(opened, name)?.table.passwordHashes).toEqual([]);
+  });
+
+  test("a leader that is down keeps its drops, if it may have served under an earlier manager of the restored metadata", () => {
+    const copy = plan(put(elected(withLevel(clusterWith(["", ""]), MAX_FEATURE_LEVEL), 1), "t", { replicas: 2 }));
+    const found = toTopology(elected(copy, 2), []);
+    const drop = (slot: SlotAssignment) => withOnlyMember(slot, slot.replicas[slot.leader]?.id);
+    const assignments = new Map([...copy.assignments].map(([id, slots]) => [id, slots.map(drop)]));
+    const restored = { ...elected(copy, 3), assignments };
+    expect(adopt(elected(restored, 4), found).assignments).toEqual(assignments);
+    // The first manager would have heard that leader. So the follower has joined since the backup.
+    expect(adopt(restored, found).assignments).toEqual(found.assignments);
+    expect(found.assignments).not.toEqual(assignments);
   });
 
   test("recovers whether a table without a password was declared open", () => {
