@@ -60,6 +60,8 @@ export interface TableRecord extends Intent {
   readonly createdMs: number;
   /** The first epoch whose topology has the table's current passwords and declared users. */
   readonly credentialsEpoch?: number | undefined;
+  /** The `credentialsEpoch` that the passwords came with, if a spec without a password has changed the users since. */
+  readonly passwordEpoch?: number | undefined;
   /** The epoch at which `orderedKeys` was last switched on. Absent if the table was created with it, or never had it. */
   readonly orderedKeysEpoch?: number | undefined;
   /**

@@ -20,7 +20,7 @@ import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { MAX_TABLES } from "../../../node/meta/schemas.ts";
 import { findSourceFault } from "../../../node/meta/tables/restore-source.ts";
 import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
-import { withKeptPassword } from "../../../node/meta/tables/table-access.ts";
+import { omitsAccess, withKeptPassword } from "../../../node/meta/tables/table-access.ts";
 import { listDeclared } from "../../../node/meta/tables/table-users.ts";
 import type { TopologyTable } from "../../../node/meta/topology/topology.ts";
 import { findReplicationFault, TWO_REPLICAS_FAULT } from "../../api/v1alpha1/table/consistency.ts";
@@ -195,6 +195,9 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
   // An unchanged PUT stores nothing. Clients retry unanswered requests, and some send all their tables again.
   if (isSameIntent && isSeenAlike && isPlacedAlike) return { ok: true, state };
   const credentialsEpoch = isAsBefore ? current.credentialsEpoch : comingEpoch(state);
+  // A kept password must not look newer than it is, because restored metadata may have an outdated one.
+  const keptSince = omitsAccess(requested) ? (current.passwordEpoch ?? current.credentialsEpoch ?? 0) : undefined;
+  const passwordEpoch = isAsBefore ? current.passwordEpoch : keptSince;
   const switchedOn = table.orderedKeys && !current.table.orderedKeys && { orderedKeysEpoch: comingEpoch(state) };
   const lifted = current.readOnlyConfirmed && !table.readOnly && { readOnlyConfirmed: undefined };
   const record: TableRecord = {
@@ -204,6 +207,7 @@ export function putTable(stored: ClusterState, input: PutTableInput): DesiredRes
     spec,
     table,
     credentialsEpoch,
+    passwordEpoch,
     ...switchedOn,
     ...lifted,
   };

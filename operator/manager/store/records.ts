@@ -74,6 +74,7 @@ const RECORDS = {
     generation: countSchema,
     createdMs: countSchema,
     credentialsEpoch: countSchema.optional(),
+    passwordEpoch: countSchema.optional(),
     orderedKeysEpoch: countSchema.optional(),
     readOnlyConfirmed: z.object({ epoch: countSchema, atMs: countSchema }).optional(),
     usersEpoch: countSchema.optional(),

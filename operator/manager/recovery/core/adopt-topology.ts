@@ -336,11 +336,12 @@ function accessOf(table: TopologyTable, found: Topology): Pick<TableSpec, "acces
 function withFoundPassword(own: TableRecord, table: TopologyTable, { found, input }: Finding): TableRecord {
   const passwordHashes = [...table.passwordHashes];
   if (passwordHashes.length === 0 || isSameData(passwordHashes, own.spec.passwordHashes)) return own;
-  const isNewer = !omitsAccess(own.spec) && (own.credentialsEpoch ?? 0) > found.epoch;
+  const isNewer = !omitsAccess(own.spec) && (own.passwordEpoch ?? own.credentialsEpoch ?? 0) > found.epoch;
   if (isNewer || (input.wasAccessDeclared ?? input.wasDeclared)(own.table.name)) return own;
   return {
     ...own,
     credentialsEpoch: Math.max(own.credentialsEpoch ?? 0, found.epoch),
+    passwordEpoch: found.epoch,
     spec: { ...own.spec, passwordHashes, access: undefined },
     table: { ...own.table, passwordHashes },
   };
@@ -472,6 +473,7 @@ function withFoundSpec(own: TableRecord, table: TopologyTable, found: Topology):
   return {
     ...own,
     credentialsEpoch: found.epoch,
+    passwordEpoch: undefined,
     spec: {
       ...own.spec,
       ...fields,

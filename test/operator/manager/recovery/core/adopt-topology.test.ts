@@ -201,6 +201,20 @@ describe("adopting a node's newer topology into restored metadata", () => {
     expect(found.assignments).not.toEqual(assignments);
   });
 
+  test("a table that is declared again with other users and without a password gets the nodes' latest password", () => {
+    const { lost, found, restored } = lose((state) => put(state, "old", { passwordHashes: PASSWORDS.new }));
+    const users = [{ name: "added", rules: "", passwordHashes: [] }];
+    const input = { wasDeclared: () => true, wasAccessDeclared: () => false };
+    const state = adopt(put(restored, "old", { users }), found, input);
+    expect(findTable(state, "old")?.table).toMatchObject({ passwordHashes: PASSWORDS.new, users: [{ name: "added" }] });
+    const passwordHashes = ["3".repeat(64)];
+    const later = toTopology(put(lost, "old", { passwordHashes }), []);
+    expect(findTable(adopt(state, later, input), "old")?.table.passwordHashes).toEqual(passwordHashes);
+    // A password that an earlier manager has got since the restore is newer than the nodes' one.
+    const declared = put(put(restored, "old", { passwordHashes }), "old", { users });
+    expect(findTable(adopt(declared, found, input), "old")?.table.passwordHashes).toEqual(passwordHashes);
+  });
+
   test("recovers whether a table without a password was declared open", () => {
     const { found, restored } = lose((state) => put(put(state, "old", { access: "Open" }), "bare"));
     const state = adopt(restored, found);
