@@ -385,18 +385,24 @@ export class LeaderSession {
   }
 
   async putCluster(request: PutClusterRequest): Promise<ApiReply> {
-    this.found.noteDeclaration(undefined);
     // A node with a topology that the metadata lacks shows that the cluster is not new.
     const raise = (state: ClusterState) =>
       this.found.isAwaited(state) ? state : this.#level.raiseForCluster(state, request);
-    return await this.#putDesired((state) => putCluster(raise(state), request));
+    return await this.#putDesired((state) => {
+      const result = putCluster(raise(state), request);
+      if (result.ok) this.found.noteDeclaration(undefined);
+      return result;
+    });
   }
 
   async putTable(name: string, request: PutTableRequest): Promise<ApiReply> {
-    this.found.noteDeclaration(name);
-    if (!omitsAccess(request.spec)) this.found.noteAccess(name);
     const input = { name, request, nowMs: this.#deps.clock.wallMs(), hashSeed: this.#deps.randomHex(8) };
-    const reply = await this.#putDesired((state) => putTable(state, input));
+    const reply = await this.#putDesired((state) => {
+      const result = putTable(state, input);
+      if (result.ok) this.found.noteDeclaration(name);
+      if (result.ok && !omitsAccess(request.spec)) this.found.noteAccess(name);
+      return result;
+    });
     const id = reply.status === 200 ? findTable(this.#loaded, name)?.table.id : undefined;
     if (id !== undefined) this.heldQuotas.record(id, request.heldQuota);
     return reply;

@@ -1,8 +1,10 @@
 import { expect, test, vi } from "vitest";
+import { present } from "../../../node/base/assert.ts";
 import { silentLogger } from "../../../node/base/log.ts";
 import type { HeartbeatRequest, ReplicaPosition, StatusReply } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL, MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { encodeTopology } from "../../../node/meta/topology/codec.ts";
 import {
   answerNodes,
   answerRestartSafety,
@@ -13,6 +15,7 @@ import {
   type Question,
 } from "../../../operator/manager/api/answers.ts";
 import { answerDrain, answerRetire } from "../../../operator/manager/api/node-steps.ts";
+import { toTopology } from "../../../operator/manager/core/cluster-state.ts";
 import { LeaderSession } from "../../../operator/manager/leader-session.ts";
 import { NUMBERS_BEGIN_MS } from "../../../operator/manager/recovery/core/numbers.ts";
 import { MetadataKeys } from "../../../operator/manager/store/keys.ts";
@@ -337,4 +340,26 @@ test("40 concurrent node registrations run the planner only twice", async () => 
   await clock.advanceAsync(250);
   expect((await replies).map(({ status }) => status)).toEqual(numbers.map(() => 200));
   expect(plan).toHaveBeenCalledTimes(2);
+});
+
+test("after a metadata restore, a refused declaration does not keep the nodes' newer passwords out", async () => {
+  const { clock, elect, whole } = setUp();
+  await whole();
+  const session = await elect();
+  const restored = present(session.state, "the state");
+  const [passwordHashes, stranger] = [["2".repeat(64)], { owner: "another", generation: 1 }];
+  const tables = new Map([...restored.tables].map(([id, { table }]) => [id, { ...table, passwordHashes }]));
+  const found = { ...toTopology(restored, []), epoch: restored.epoch + 1, tables, adminPasswordHashes: passwordHashes };
+  const replies = [
+    await session.putCluster({ ...stranger, spec: { nodes: 2, adminPasswordHashes: [] } }),
+    await session.putTable("t", { ...stranger, spec: tableSpec({ slots: 4, replicas: 2, access: "Open" }) }),
+  ];
+  expect(replies.map(({ status }) => status)).toEqual([409, 409]);
+  clock.advance(SETTLED_MS);
+  const request = { nodeId: nodeIdOf(0), startId: "5".repeat(32), topology: encodeTopology(found) };
+  expect((await session.takeTopology(request)).status).toBe(200);
+  const merged = toTopology(present(session.state, "the state"), []);
+  expect([...merged.tables.values()]).toMatchObject([{ passwordHashes }]);
+  expect(merged.adminPasswordHashes).toEqual(passwordHashes);
+  session.close();
 });
