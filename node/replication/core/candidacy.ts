@@ -17,6 +17,7 @@
  */
 
 import type { NodeId } from "../../meta/ids.ts";
+import { MIN_TERM_LEAP } from "../../meta/topology/voters.ts";
 import type { LogPosition } from "../../wire/replication/binlog-sync.ts";
 import type { Standing } from "../../wire/replication/positions.ts";
 
@@ -118,7 +119,9 @@ function hasHeardSet(view: CandidateView): boolean {
  */
 function mayFetch(view: CandidateView, other: OtherReplica, last: LogPosition): boolean {
   if (!hasSet(view) || view.acceptsLoss) return true;
-  return last.term === view.last.term || (other.isSetMember === true && !isComplete(view));
+  if (other.isSetMember) return last.term === view.last.term || !isComplete(view);
+  // After a restore of metadata, two leaders may have used one term. The manager then leaps the term, and drops one of them.
+  return last.term === view.last.term && view.term - last.term < MIN_TERM_LEAP;
 }
 
 function hasHeardEnough(view: CandidateView): boolean {

@@ -1,5 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
+import { MIN_TERM_LEAP } from "../../../../node/meta/topology/voters.ts";
 import { type CandidateView, decideCandidacy, type OtherReplica } from "../../../../node/replication/core/candidacy.ts";
 import type { Standing, StandingKind } from "../../../../node/wire/replication/positions.ts";
 import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
@@ -213,6 +214,13 @@ describe("a candidate in a slot with set members", () => {
     ["gives up if its term is used", [member(standing(5, 11))], { kind: "yield" }],
   ])("that is a member %s", (_, others, expected) => {
     expect(decide(others, { isSetMember: true, last: at(3, 10), minInSync: 1 })).toEqual(expected);
+  });
+
+  it("extends its log only from members after a leap of the term, because another leader may have used its last term", () => {
+    const view = { isSetMember: true, last: at(3, 10), term: 3 + MIN_TERM_LEAP };
+    expect(decide([other(standing(3, 11))], view)).toEqual(LEAD);
+    expect(decide([member(standing(3, 11))], view)).toEqual(FETCH);
+    expect(decide([other(standing(3, 11))], { ...view, acceptsLoss: true })).toEqual(FETCH);
   });
 
   describe.each([
