@@ -56,6 +56,15 @@ export function withoutLag(reply: string): string {
   return reply.replaceAll(/(?<=\n(?:entries-read|lag)\r\n)(?::-?\d+|\$-1|_)/g, "");
 }
 
+/** Like `withoutLag`, but also removes the names. A map that passes through a script loses its fields whose value is nil. */
+function withoutLagFields(reply: string): string {
+  const elements = elementsOf(reply);
+  if (elements === undefined) return reply;
+  const isName = (at: number) => at % 2 === 0 && /^\$\d+\r\n(entries-read|lag)\r\n$/.test(elements[at] ?? "");
+  const kept = elements.filter((_, at) => !isName(at) && !isName(at - 1)).map(withoutLagFields);
+  return `${reply.charAt(0)}${reply.startsWith("%") ? kept.length / 2 : kept.length}\r\n${kept.join("")}`;
+}
+
 const NORMALIZERS: Readonly<Record<string, Normalize>> = {
   ...Object.fromEntries(
     "keys hkeys hvals smembers sinter sunion sdiff spop srandmember".split(" ").map((name) => [name, anyOrder]),
@@ -82,7 +91,7 @@ const NORMALIZERS: Readonly<Record<string, Normalize>> = {
   zrange: distances,
   // Ignore the cached count in a HyperLogLog's header. Redis's PFCOUNT of a single key updates it, and ours does not.
   get: (reply, [, key]) => (key === "counted" ? reply.replace(/(?<=HYLL.{4}).{8}/s, "") : reply),
-  xinfo: (reply) => withoutLag(reply).replaceAll(/(?<=radix-tree-\w+\r\n:)\d+/g, ""),
+  xinfo: (reply) => reply.replaceAll(/(?<=radix-tree-\w+\r\n:)\d+/g, ""),
 };
 
 /**
@@ -200,6 +209,7 @@ function normalize(reply: string, command: Words, version: RedisVersion): string
   const [name = ""] = command;
   // Our nodes store a score of −0 as 0, so ignore the sign of zero.
   const unsigned = /^b?z/.test(name) ? reply.replaceAll("$2\r\n-0\r", "$$1\r\n0\r").replaceAll(",-0\r", ",0\r") : reply;
-  const shared = BY_VERSION[version][name]?.(unsigned, command) ?? unsigned;
+  const plain = name === "xinfo" ? withoutLagFields(reply) : unsigned;
+  const shared = BY_VERSION[version][name]?.(plain, command) ?? plain;
   return NORMALIZERS[name]?.(shared, command) ?? shared;
 }
