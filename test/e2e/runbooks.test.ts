@@ -100,6 +100,8 @@ test("the commands in restore.md restore selected keys, and restore a table in p
   await succeed(readBlock("restore.md", "--dry-run", { "10m ago": second, ":any@127.0.0.1:9221": `@${address()}` }));
   expect(await connect().get("cart:{42}:items")).toBe("second");
   for (const [value, time] of Object.entries({ first, second })) {
+    // Until the archiver has reported the recreated table, `pika backup verify` cannot check its end.
+    await markTime();
     writeManifest(`restore: {time: "${time}"}`);
     await succeed(readBlock("restore.md", "--recreate"));
     expect(await connect().get("cart:{42}:items")).toBe(value);

@@ -13,8 +13,8 @@ import { parseAllDocuments } from "yaml";
 import { KubeconfigCredentials } from "../../operator/kube/kubeconfig-credentials.ts";
 import { installManifest } from "../../packaging/chart.ts";
 import { CHART, hasHelm, helm, readObjects, valueFlags } from "../chart/helm.ts";
-import { hasCommit, ProgramCopy } from "../releases/program-copy.ts";
-import { makeSuiteFolder } from "../support/temporary-folder.ts";
+import { extractPaths, hasCommit } from "../releases/program-copy.ts";
+import { makeFolder, makeSuiteFolder } from "../support/temporary-folder.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { ControlPlane } from "./control-plane/control-plane.ts";
 import { KubeApi, type KubeObject } from "./control-plane/kube-api.ts";
@@ -242,10 +242,10 @@ describe.runIf(hasHelm() && hasOwnControlPlane("the chart by Helm"))("helm", { t
     ["40b0731", "0.2.0"],
   ] as const) {
     const name = `a rollback to ${version} leaves the operator as it is, and a deliberate downgrade works`;
-    test.runIf(hasCommit(commit, name))(name, async ({ onTestFinished }) => {
-      const copy = new ProgramCopy(commit, ["charts"]);
-      onTestFinished(() => copy.remove());
-      const released = copy.path("charts/pika-operator");
+    test.runIf(hasCommit(commit, name))(name, async () => {
+      const folder = makeFolder();
+      extractPaths(commit, ["charts"], folder);
+      const released = join(folder, "charts/pika-operator");
       const paths = ["Deployment", "Service", "ServiceAccount", "NetworkPolicy", "ClusterRole", "Role", "RoleBinding"];
       const versionsOfRelease = async () => {
         const lists = paths.map((kind) => api.list<KubeObject>(`${PATHS[kind]}?labelSelector=${VERSION}`));

@@ -25,16 +25,21 @@ export async function bundleProgram(root: string, dist: string): Promise<void> {
   copyFileSync(join(root, "package.json"), join(dist, "package.json"));
 }
 
+/** Writes these files and folders of a commit into a directory. */
+export function extractPaths(commit: string, paths: readonly string[], directory: string): void {
+  const archive = join(directory, "program.tar");
+  execFileSync("git", ["archive", "--format=tar", "-o", archive, commit, ...paths], { cwd: ROOT });
+  execFileSync("tar", ["-xf", archive, "-C", directory]);
+  rmSync(archive);
+}
+
 export class ProgramCopy {
   readonly #directory = mkdtempSync(join(tmpdir(), "pika-program-"));
 
   /** @param paths further files and folders to extract from the commit, in addition to the program. */
   constructor(commit: string, paths: readonly string[] = []) {
-    const archive = join(this.#directory, "program.tar");
     const wanted = ["bin", "node", "operator", "backup", "migrate", "console", "package.json", ...paths];
-    execFileSync("git", ["archive", "--format=tar", "-o", archive, commit, ...wanted], { cwd: ROOT });
-    execFileSync("tar", ["-xf", archive, "-C", this.#directory]);
-    rmSync(archive);
+    extractPaths(commit, wanted, this.#directory);
     symlinkSync(providePackages(commit), join(this.#directory, "node_modules"));
   }
 

@@ -3,7 +3,7 @@
 import { expect } from "vitest";
 import type { StandbyStatus } from "../../node/meta/api/standby-api.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
-import type { CommandResult } from "../support/processes/program.ts";
+import { type CommandResult, PIKA } from "../support/processes/program.ts";
 import { eventually, waitFor } from "../support/wait-for.ts";
 
 export const PATIENCE_MS = 120_000;
@@ -81,7 +81,9 @@ export class Region {
     const { nodeCount, archive, config, detectionSeconds = 30 } = this.#shape;
     // Use a long detection time, so that a busy machine causes no failover. A killed process is still detected immediately.
     const spec = { nodes: { replicas: nodeCount, config }, manager: { replicas: 1 }, failover: { detectionSeconds } };
-    const tables = Object.fromEntries([...this.tables].map(([name, table]) => [name, { access: "Open", ...table }]));
+    // The previous release has no field `access`, and opens every table that has no password.
+    const access = this.cluster.program === PIKA ? "Open" : undefined;
+    const tables = Object.fromEntries([...this.tables].map(([name, table]) => [name, { access, ...table }]));
     const manifest = this.cluster.manifestOf({ ...spec, backup: archive }, tables);
     return this.cluster.write("cluster.yaml", manifest);
   }
