@@ -3,7 +3,7 @@
  * `shop` has two open tables, one of which is a cache, and a backup. `spare` has a standby. Each test builds on the previous ones.
  */
 
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { PREVIOUS_RELEASE, THIS_RELEASE } from "../../node/base/transitions.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import { CHART } from "../chart/helm.ts";
@@ -17,6 +17,7 @@ import { NEWEST_RELEASE } from "../releases/releases.ts";
 import { hasS3Server, type S3Server, startS3Server } from "../support/backup/s3-server.ts";
 
 const OLD_IMAGE = `localhost/pika:${PREVIOUS_RELEASE.version}`;
+const HELD_LEVEL = `${PREVIOUS_RELEASE.featureLevel}`;
 const WHAT = "the upgrade steps";
 const LOGIN = { table: "default", password: "chosen-before-the-upgrade" };
 const CACHE = { table: "cache", password: "any" };
@@ -62,7 +63,7 @@ describe.runIf(canRun)("a cluster of the previous release", () => {
   async function awaitVersion(version: string): Promise<void> {
     await shop.until("demo", { type: "Updating", status: "True" });
     await shop.ready("demo", ["default", "cache"]);
-    expect(await shop.status("demo")).toMatchObject({ version, featureLevel: PREVIOUS_RELEASE.featureLevel });
+    expect(await shop.status("demo")).toMatchObject({ version, featureLevel: HELD_LEVEL });
     await awaitStandby();
   }
 
@@ -104,13 +105,20 @@ describe.runIf(canRun)("a cluster of the previous release", () => {
     await s3?.stop();
     copy?.remove();
   });
+  let hasFailed = false;
+  beforeEach(({ skip, onTestFailed }) => {
+    skip(hasFailed, "an earlier step has failed");
+    onTestFailed(() => {
+      hasFailed = true;
+    });
+  });
 
   test("gets a password and this release while its level is held", LONG, async () => {
     const open = await client.load("anonymous", PACE);
     cache = await client.load("cache", { ...PACE, ...CACHE });
     const pods = await listPods();
     await installOperator(CHART, stage.images.program);
-    await shop.edit("demo", { version: THIS_RELEASE.version, featureLevel: `${PREVIOUS_RELEASE.featureLevel}` });
+    await shop.edit("demo", { version: THIS_RELEASE.version, featureLevel: HELD_LEVEL });
     const { message } = await shop.until("demo", { status: "False", reason: "OpenTables" });
     expect(message).toContain("(cache, default)");
     expect(await listPods()).toBe(pods);
@@ -154,7 +162,7 @@ describe.runIf(canRun)("a cluster of the previous release", () => {
 
   test("has given its clients no error, and has every write in the tables, the standby and the backup", async () => {
     const [after, ofCache] = await Promise.all([loggedIn.stop(), cache.stop()]);
-    process.stdout.write(`${JSON.stringify({ after, ofCache })}\n`);
+    process.stdout.write(`${after.operations} writes, with a longest wait of ${Math.round(after.longestWaitMs)} ms\n`);
     expect([after.errorReplies, ofCache.errorReplies]).toEqual([{}, {}]);
     expect(await client.faults(ofCache, CACHE)).toEqual([]);
     await awaitStandby();
