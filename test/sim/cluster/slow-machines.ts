@@ -122,6 +122,9 @@ export async function slowMachines(cluster: Cluster): Promise<void> {
   world.count(`slow machines, then ${plan.ending}`);
   if (plan.hasNewManager) FAULTS.killManagers(cluster, leader, 20);
   if (plan.hasNewManager) await world.pass(world.pick([0, 2500]));
+  // An order for a hand-over is dropped while no manager leads.
+  if (plan.ending === "handOver")
+    await world.reach(CONVERGE_MS, () => (cluster.managers.session ? undefined : "no manager leads"));
   const held = counters.map((counter) => findHeldIndex(cluster, counter));
   FAULTS[plan.ending](cluster, leader, UNTIL_THE_END_MS);
   if (plan.ending === "stop") await world.reach(CONVERGE_MS, () => (leader.node ? "the leader still runs" : undefined));
