@@ -35,9 +35,10 @@ const REPLY_BYTES = 64 * 1024 * 1024;
  * - The server is not a Pika cluster.
  * - The user may not run the command.
  * - The table is a standby.
+ * @param facts undefined if the user may not run INFO. The reading then has an empty `tableId`.
  */
-export async function readLogs(server: Server, { product }: ServerFacts): Promise<LogReading | undefined> {
-  if (product !== "Pika cluster") return undefined;
+export async function readLogs(server: Server, facts: ServerFacts | undefined): Promise<LogReading | undefined> {
+  if (facts !== undefined && facts.product !== "Pika cluster") return undefined;
   const [info, slots] = await Promise.all([
     unlessRefused(readInfo(server, server.entry, "server")),
     unlessRefused(server.call(["PIKA", "LOGS"], REPLY_BYTES)),
@@ -45,7 +46,7 @@ export async function readLogs(server: Server, { product }: ServerFacts): Promis
   // The growth of a standby's log does not show whether clients have written, so return undefined.
   // That log also grows through the replicator's bookkeeping, and through background work in the source table.
   if (info?.has("table_standby")) return undefined;
-  return logReadingSchema.safeParse({ tableId: info?.get("table_id"), slots }).data;
+  return logReadingSchema.safeParse({ tableId: facts ? info?.get("table_id") : "", slots }).data;
 }
 
 /** Counts the log entries between two readings. Undefined if either reading is missing. */

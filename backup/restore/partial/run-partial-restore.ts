@@ -43,6 +43,7 @@ interface LiveTarget {
 }
 
 const NEEDED_RULES = "+@read +@write +@transaction +@connection +time";
+const HIDDEN_EVICTIONS = "the target's evictions could not be counted: give the user +info, and run this command again";
 
 /** @throws OperatingError, or the signal's reason. See exit-codes.ts. */
 export async function runPartialRestore(request: RestoreRequest, deps: ImportDeps): Promise<void> {
@@ -215,7 +216,8 @@ class PartialRestore {
       problems.push(new OperatingError("KeysNotRestored", message));
     }
     const room = !dryRun && this.#outcomes.countOf("restored") > 0 ? this.#target?.room : undefined;
-    for (const loss of room === undefined ? [] : await this.#patience.insist(() => room.findLosses())) {
+    const losses = room === undefined ? [] : await this.#patience.insist(() => room.findLosses());
+    for (const loss of losses.length === 0 && room?.isBlind ? [HIDDEN_EVICTIONS] : losses) {
       problems.push(new OperatingError("KeysEvicted", `restored keys may be missing, because ${loss}`));
     }
     if (unmatched.length > 0) {

@@ -133,8 +133,8 @@ export class RoomWatch {
     this.#server.close(reason);
   }
 
-  async #readLogs(): Promise<LogReading | undefined> {
-    return this.#facts && (await readLogs(this.#server, this.#facts));
+  #readLogs(): Promise<LogReading | undefined> {
+    return readLogs(this.#server, this.#facts);
   }
 
   async #read(): Promise<Views> {

@@ -140,16 +140,40 @@ test("a partial restore rewrites a large value if its work key is lost, and leav
   expect(await readKeys()).toEqual(["app:large"]);
 });
 
-test("if a large value exceeds the quota, a partial restore still restores the other keys", async () => {
-  await start([...LARGE, ...SMALL]);
+async function limitTarget(quota: object): Promise<void> {
   const { calls, plane } = bench.target;
   const world = { calls, shards: plane.executors, engine: plane.engine, random: new Prng(1), fatal() {} };
   const quotas = new Quotas({ sketchBytes: 0 }, { ...world, clock: new SystemClock() });
   onTestFinished(() => quotas.stop());
   await quotas.start();
   const { topology } = calls.routes;
-  const tables = new Map([...topology.tables].map(([id, one]) => [id, { ...one, quota: { maxBytes: 100_000 } }]));
+  const tables = new Map([...topology.tables].map(([id, one]) => [id, { ...one, quota }]));
   calls.tables.update({ ...topology, tables });
+}
+
+/** Makes the target refuse the commands that match, as if the user lacked the right to them. */
+function refuse(names: RegExp): void {
+  bench.filter = (text) => text.replaceAll(names, (name) => "X".repeat(name.length));
+}
+
+test("a partial restore reports evictions to a user who may not run INFO", async () => {
+  await start(Array.from({ length: 200 }, (_, i) => ["SET", `k${i}`, "v".repeat(1000)]));
+  await limitTarget({ maxBytes: 100_000, evictionPolicy: "allkeys-random" });
+  refuse(/\bINFO\b/g);
+  expect(await failureOf(bench.restore({ database: 0 }))).toMatch(/^3 KeysEvicted: .*the target has evicted keys/);
+});
+
+test("a partial restore succeeds without INFO, but not if it cannot count evictions at all", async () => {
+  await start(SMALL);
+  refuse(/\bINFO\b/g);
+  await bench.restore({ database: 0 });
+  refuse(/\b(INFO|LOGS)\b/g);
+  expect(await failureOf(bench.restore({ database: 0, replace: true }))).toMatch(/^3 KeysEvicted: .*not be counted/);
+});
+
+test("if a large value exceeds the quota, a partial restore still restores the other keys", async () => {
+  await start([...LARGE, ...SMALL]);
+  await limitTarget({ maxBytes: 100_000 });
   expect(await failureOf(bench.restore({ database: 0 }))).toBe("3 KeysNotRestored: 1 key could not be restored");
   expect(bench.output).toMatch(/restored 4 keys.*not restored: "app:large": the target has no room for it/s);
   expect(await readKeys()).toEqual(["{t}a", "{t}b", "{t}c", "{t}d"]);
