@@ -8,6 +8,7 @@ import { Route } from "../route.ts";
 import { RIGHTS } from "../setup.ts";
 import type { Job, Step, World } from "../world.ts";
 import { canBe, drawRoute, drawSignal, formatFlags } from "./choices.ts";
+import { hasReloadedKeys } from "./miscounts.ts";
 
 interface Request extends Pick<Job, "route" | "stateFile" | "deletesExtra"> {
   readonly overwrites: boolean;
@@ -84,7 +85,8 @@ async function begin(world: World, dice: Dice, request: Request): Promise<void> 
     "dry-run": isDryRun,
     patience: !route.isSound && 2,
   });
-  const isPromised = mustBegin(world, request);
+  const isResumed = world.jobs.has(stateFile);
+  const isPromised = mustBegin(world, request) && !(isResumed && route.isWhole && (await hasReloadedKeys(place)));
   const process = world.start(`pika import --follow ${source} ${target} --state-file ${stateFile} ${flags}`);
   await world.watch(process, () => hasBegun(process));
   if (process.hasEnded) await process.ended();

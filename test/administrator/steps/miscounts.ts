@@ -39,6 +39,12 @@ export async function miscount(world: World): Promise<void> {
   }
 }
 
+/** Whether an import was stopped after it had copied the reloaded keys of the database that the model does not list. */
+export async function hasReloadedKeys(place: Place): Promise<boolean> {
+  const [count] = await place.send(EMPTY_DATABASE, [["EXISTS", ...KEYS]]);
+  return Number(count) > 0;
+}
+
 /** Evicts all tables' keys from the caches by writing many keys to the table BALLAST. */
 async function emptyCaches(world: World): Promise<void> {
   const ballast = new Place({ name: BALLAST, kind: "table", settings: {} }, world.site.cluster.clientPort(0));
