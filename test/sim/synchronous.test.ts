@@ -15,8 +15,14 @@ test(`synchronous tables lose no acknowledged write, and recover in time (seeds 
   const results = await Array.fromAsync(runJob({ first, count, story: SYNCHRONOUS }));
   expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
   expect(results.flatMap(({ counts }) => Object.keys(counts))).toEqual(
-    expect.arrayContaining(["failovers", "hand-overs", "drops", "writes beside an awaited follower"]),
+    expect.arrayContaining(["failovers", "hand-overs", "drops"]),
   );
+});
+
+test("a slot waits for its dead leader if the follower is out, or was awaited without the leader's knowledge", async () => {
+  const results = await Array.fromAsync(runJob({ first: 1, count: 8, story: `${SYNCHRONOUS}/outThenDeath` }));
+  expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
+  expect(results.flatMap(({ counts }) => Object.keys(counts))).toContain("writes beside an awaited follower");
 });
 
 test("a damaged log loses no acknowledged write, whether its node refuses it or takes it for a torn tail", async () => {
