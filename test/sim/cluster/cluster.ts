@@ -268,13 +268,16 @@ export class Cluster {
     const orphan = this.slots.find((slot) => this.leaderOf(slot) === undefined);
     const gone = orphan?.replicas.filter(({ node }) => this.machineOf(node) === undefined) ?? [];
     if (gone[0] === undefined) return;
+    this.orderWithLoss(
+      gone.length === orphan?.replicas.length ? "/v1/tables/default/accept-loss" : `/v1/nodes/${gone[0].node}/failover`,
+    );
+  }
+
+  /** Sends an order with `--accept-data-loss`. The final checks then excuse the loss of any earlier write. */
+  orderWithLoss(path: string): void {
     this.#acceptedLossMs = this.world.nowMs;
     this.world.count("losses accepted");
-    this.managers.order(
-      "POST",
-      gone.length === orphan?.replicas.length ? "/v1/tables/default/accept-loss" : `/v1/nodes/${gone[0].node}/failover`,
-      { acceptsDataLoss: true },
-    );
+    this.managers.order("POST", path, { acceptsDataLoss: true });
   }
 
   #findUnsettled(): string | undefined {

@@ -1,14 +1,12 @@
 /** The faults of ../faults.ts, adapted to a consistent table, and further faults that only a consistent table must survive. */
 
-import { TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { FAULTS } from "../faults.ts";
 import type { Machine } from "../machine.ts";
+import { snapshotVolume } from "../volume-snapshot.ts";
 import type { StallCause } from "../world.ts";
 import type { ConsistentCluster } from "./cluster.ts";
 
 type Fault = (cluster: ConsistentCluster, machine: Machine, durationMs: number) => void | Promise<void>;
-
-const ALL_KEYS = { gte: Buffer.alloc(0), lt: Buffer.alloc(64, 0xff) };
 
 /** Delays `fault` until just after a client has received a successful reply, or for at most 300 ms. */
 function atReply(fault: Fault): Fault {
@@ -51,25 +49,6 @@ function stall(cause: StallCause): Fault {
   });
 }
 
-/** Copies a disk as a volume snapshot would. The copy includes the writes that are not synced yet. */
-async function copyDisk({ files, store }: TestDisk): Promise<TestDisk> {
-  const copy = new TestDisk();
-  for (const [path, file] of files.takeOver().files)
-    copy.files.files.set(path, {
-      ...file,
-      synced: Buffer.from(file.bytes.subarray(0, file.sizeBytes)),
-      isEntrySynced: true,
-    });
-  for (const directory of files.directories) copy.files.directories.add(directory);
-  const entries = await store.iterate(ALL_KEYS).next(Number.POSITIVE_INFINITY);
-  await copy.store.open();
-  const batch = copy.store.newBatch();
-  for (const { key, value } of entries) batch.put(key, value);
-  await copy.store.write(batch, { sync: true });
-  await copy.store.close();
-  return copy;
-}
-
 /**
  * Returns a fault that replaces a node's volume with an older copy.
  * @param isDeclared whether the node is started with its volume marked as restored, as the manual requires.
@@ -79,15 +58,13 @@ function restore(isDeclared: boolean): Fault {
     const { world } = cluster;
     if (cluster.hasLostDisk || !machine.node?.takesClients || machine.node.isStopping) return;
     cluster.hasLostDisk = true;
-    const { kept } = machine;
-    const disk = await copyDisk(machine.data.disk);
+    const restoreVolume = await snapshotVolume(machine);
     // Sometimes force an election after the snapshot. The node then casts a vote that its restored volume does not contain.
     if (world.pick([true, false])) await FAULTS.kill(cluster, cluster.electedOf(0) ?? machine, 300);
     await world.pass(world.pick([300, 2000]));
     await FAULTS.powerCut(cluster, machine, durationMs);
     world.note(`${machine.host} gets its old volume`);
-    machine.data.disk = disk;
-    Object.assign(machine, { kept, isRestored: isDeclared });
+    restoreVolume(isDeclared);
   };
 }
 

@@ -23,6 +23,7 @@ import {
   lateAfterRestore,
   lateLeader,
   outThenDeath,
+  restoredLastMember,
   restoredMetadata,
   staleRequests,
   transactionBehindCut,
@@ -63,6 +64,7 @@ const STORIES = new Map<Story, (nodes: number, course: number) => Partial<Shape>
   [damagedDisk, () => ({ planeOptions: { segmentBytes: 1024 * 1024 } })],
   [damagedLastCopy, (_, course) => (course % 3 === 0 ? ONE_NODE : { replicas: 2 })],
   [lateAfterRestore, () => ({ nodes: 3, replicas: 3, leaders: "Together" })],
+  [restoredLastMember, (nodes) => ({ ...withWitness(nodes), leaders: "Together" })],
 ]);
 
 export const SYNCHRONOUS_STORIES: readonly string[] = [...STORIES.keys()].map(({ name }) => `${SYNCHRONOUS}/${name}`);

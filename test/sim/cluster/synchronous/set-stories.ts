@@ -8,6 +8,7 @@ import { FAULTS } from "../faults.ts";
 import type { Machine } from "../machine.ts";
 import { MANAGER_HOSTS } from "../managers.ts";
 import { Transactions } from "../transactions.ts";
+import { snapshotVolume } from "../volume-snapshot.ts";
 import {
   awaitMark,
   cutLink,
@@ -21,6 +22,16 @@ import {
   UNTIL_THE_END_MS,
   WARM_UP_MS,
 } from "./story-steps.ts";
+
+/** Makes `to` lead the first slot, and waits until the cluster has converged. */
+async function handOverFirst(cluster: Cluster, to: Machine): Promise<void> {
+  await cluster.world.reach(CONVERGE_MS, () => {
+    if (cluster.leaderOf(cluster.slots[0]) === to) return undefined;
+    cluster.managers.order("POST", "/v1/tables/default/slots/0/failover", { to: to.id });
+    return `${to.host} does not lead`;
+  });
+  await cluster.converge();
+}
 
 /** Restores the link to a follower that is out. As soon as it is awaited, hides that from the leader, and writes without it. */
 async function writeBesideAwaited(cluster: Cluster, heal: () => void): Promise<void> {
@@ -63,6 +74,33 @@ export async function deathAfterDeath(cluster: Cluster): Promise<void> {
   await world.pass(WARM_UP_MS);
   await expectWait(cluster, leader);
   await finishWithoutLoss(cluster);
+}
+
+/**
+ * The only member gets an old volume, and the administrator fails over before starting it, as the manual advises.
+ * The slot must keep every write that the follower has, also those of terms after the snapshot.
+ */
+export async function restoredLastMember(cluster: Cluster): Promise<void> {
+  const { world, clients } = cluster;
+  await world.pass(WARM_UP_MS);
+  const [leader, follower] = replicasOfFirst(cluster);
+  const restoreVolume = await snapshotVolume(leader);
+  for (const to of [follower, leader]) await handOverFirst(cluster, to);
+  await expectWrites(cluster, 100, [0]);
+  const replicated = clients.commands.filter((one) => one.slot === 0 && hasSucceeded(one));
+  cutLink(cluster, leader.host, follower.host);
+  await expectWrites(cluster, RESUMED_MS, [0]);
+  FAULTS.kill(cluster, leader, UNTIL_THE_END_MS);
+  restoreVolume(true);
+  cluster.forgotten.push({ machine: leader, atMs: world.nowMs });
+  await expectWait(cluster, leader);
+  cluster.orderWithLoss(`/v1/nodes/${leader.id}/failover`);
+  await expectWrites(cluster, RESUMED_MS, [0]);
+  await cluster.finish();
+  const read = clients.send(present(leader.node, "a running node"), 0, false);
+  await world.reach(CONVERGE_MS, () => (hasSucceeded(read) ? undefined : "slot 0 cannot be read"));
+  for (const { token = "" } of replicated)
+    if (!read.reply?.includes(token)) world.fail(`lost write: ${follower.host} had ${token}`);
 }
 
 /** Everything loses power, and the leader returns late. Its followers have lost their unsynced logs, so the slot must wait. */
@@ -150,14 +188,7 @@ export async function staleRequests(cluster: Cluster): Promise<void> {
     await world.pass(300, () => markOf(cluster, follower) === "out");
   };
   await dropAndRejoin(rejoin);
-  for (const to of [follower, leader]) {
-    await world.reach(CONVERGE_MS, () => {
-      if (cluster.leaderOf(cluster.slots[0]) === to) return undefined;
-      managers.order("POST", "/v1/tables/default/slots/0/failover", { to: to.id });
-      return `${to.host} does not lead`;
-    });
-    await cluster.converge();
-  }
+  for (const to of [follower, leader]) await handOverFirst(cluster, to);
   await repeat("joins");
   if (markOf(cluster, follower) !== "member") world.fail("needless drop: a request of an old term has caused it");
   await dropAndRejoin(rejoin);
