@@ -212,7 +212,7 @@ export class BlockedCalls {
   /**
    * Retries the commands that are blocked on keys that have changed.
    * A retry such as BLMOVE can change further keys, whose commands are then retried too.
-   * @param isPolled true if the I/O threads were checked for closed connections just before the write that changed the keys
+   * @param isPolled true if the sockets were checked for closed connections just before the write that changed the keys
    * (clients/dispatch/departure-gate.ts). Pops of local clients then need no offer.
    */
   serve(isPolled = false): void {

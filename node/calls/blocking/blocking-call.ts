@@ -95,7 +95,7 @@ export class BlockingCall extends OpenCall {
   #findPopClient(): PopClient | undefined {
     const { mayForward, world } = this.lane;
     if (!mayForward) return this.taker?.popClient;
-    if (!this.call.isWrite || world.sockets.pollThreads === undefined) return undefined;
+    if (!this.call.isWrite) return undefined;
     return { node: world.sockets, isLocal: true, ask: () => world.sockets.catchUp(() => this.claim()) };
   }
 

@@ -30,7 +30,7 @@ export interface OfferedNode {
 /** The client of a blocked pop. It may have closed its connection without the leader knowing yet. */
 export interface PopClient {
   readonly node: OfferedNode;
-  /** Whether the client is connected to this node, on an I/O thread. */
+  /** Whether the client is connected to this node. */
   readonly isLocal: boolean;
   /** Asks whether the client is still waiting. If it is, `BlockedWait.claim` is called later. */
   ask(): void;

@@ -64,6 +64,24 @@ test("with I/O threads, a worker that has closed gets no job, whichever nodes th
   }
 });
 
+test.each(QUEUE_KINDS)(
+  "without I/O threads, a closed worker at the leader takes no job from a link that is read before its socket: $pop",
+  async (kind) => {
+    const { slots, harness, wait } = await start();
+    const producer = await harness.client(1);
+    const run = (line: string) => producer.askAll([line.replaceAll("@", "b")]);
+    await run(kind.create ?? "PING");
+    const { worker } = await wait(0, kind.pop);
+    harness.links.onRequest = (message) => {
+      worker.close();
+      return message;
+    };
+    await run(kind.push);
+    await slots.settle();
+    expect(`${await run(kind.take)}`).toContain("job");
+  },
+);
+
 test.each([
   ["a worker at the leader, with a forwarded push", 0, "BLPOP b 0"],
   ["a worker at another node", 1, "BLPOP b 0"],
