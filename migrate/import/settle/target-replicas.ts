@@ -90,7 +90,7 @@ async function awaitOffsets(readInfo: () => Promise<string>, wanted: number, { c
 export class TableReplicas implements TargetReplicas {
   readonly #server: Server;
   readonly #facts: ServerFacts;
-  /** The table's number of followers per slot. No command reports it, so this is the highest count that WAIT has returned so far. */
+  /** How many followers of each slot to wait for: the highest count that WAIT has returned, unless the table now has fewer. */
   #followerCount = 0;
   #last = { history: "", leaders: "" };
 
@@ -108,6 +108,8 @@ export class TableReplicas implements TargetReplicas {
     const info = String(await this.#askCluster("INFO"));
     const history = /^cluster_current_epoch:(\d+)/m.exec(info)?.[1];
     if (history === undefined) throw new OperatingError("Unfit", "the target's CLUSTER INFO shows no epoch");
+    const assignedCount = Number(/^pika_followers:(\d+)/m.exec(info)?.[1] ?? Number.POSITIVE_INFINITY);
+    this.#followerCount = Math.min(this.#followerCount, assignedCount);
     if (history !== this.#last.history) this.#last = { history, leaders: await this.#readLeaders() };
     return { copies, ...this.#last };
   }

@@ -183,8 +183,9 @@ function info(session: Session, _argv: Argv, reply: ReplyWriter): void {
   const { epoch } = session.cluster.current();
   const all = shardsOf(session);
   const covered = all.flatMap(({ ranges }) => ranges).reduce((sum, { first, last }) => sum + last - first + 1, 0);
+  const members = membersBySlot(session);
   const hasLeaderlessRange =
-    session.access.table.ranges !== undefined && membersBySlot(session).some(({ leader }) => leader === undefined);
+    session.access.table.ranges !== undefined && members.some(({ leader }) => leader === undefined);
   const isIsolated = session.cluster.isDown(session.cluster.self);
   const fields = {
     cluster_enabled: 1,
@@ -200,6 +201,8 @@ function info(session: Session, _argv: Argv, reply: ReplyWriter): void {
     cluster_stats_messages_sent: 0,
     cluster_stats_messages_received: 0,
     total_cluster_links_buffer_limit_exceeded: 0,
+    // CLUSTER SLOTS hides the followers that lead other slots. An import needs their number for WAIT.
+    pika_followers: members.length === 0 ? 0 : Math.min(...members.map(({ followers }) => followers.length)),
   };
   const text = Object.entries(fields).map(([name, value]) => `${name}:${value}\r\n`);
   reply.verbatim("txt", text.join(""));

@@ -3,6 +3,9 @@
 import { expect, test } from "vitest";
 import type { FinalSteps } from "../../../../migrate/import/follow/ports.ts";
 import { RecentNames } from "../../../../migrate/import/settle/recent-names.ts";
+import { present } from "../../../../node/base/assert.ts";
+import type { WaitQuestion } from "../../../../node/calls/multi-slot/replica-waits.ts";
+import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
 import { reported, SETTLED, startSteps } from "../../../support/backup/final-steps-bench.ts";
 import { openEnd, startProxy, startRedis, startTable, type TestEnd } from "../../../support/backup/import-bench.ts";
 import { freePort } from "../../../support/free-port.ts";
@@ -116,6 +119,26 @@ test("import finish fails until a replica of the target has confirmed the last w
   process.kill(pid, "SIGSTOP");
   await expect(steps.run()).rejects.toThrow("no replica of the target has confirmed the last writes");
   process.kill(pid, "SIGCONT");
+  expect(await reported(steps.run())).toEqual(SETTLED);
+});
+
+test("import finish waits for a table's follower only while the table has one", async () => {
+  let confirmedCount = 1;
+  const waitFollowers = () => async (question: WaitQuestion) =>
+    question.sync === undefined ? confirmedCount : ([1, confirmedCount] as const);
+  const [source, cluster] = await Promise.all([startRedis(), startThreeNodes({ waitFollowers })]);
+  const alone = cluster.topology.value.assignments;
+  const addFollower = (slot: SlotAssignment, index: number) => {
+    const follower = { ...present(slot.replicas[0], "a leader"), node: cluster.node((index + 1) % 3).id };
+    return { ...slot, replicas: [...slot.replicas, follower] };
+  };
+  cluster.topology.replace({ assignments: new Map([...alone].map(([id, slots]) => [id, slots.map(addFollower)])) });
+  const steps = await startSteps(source.url, (await openEnd(cluster.node(0).port)).url);
+  confirmedCount = 0;
+  await steps.maintain();
+  await expect(steps.run()).rejects.toThrow("no replica of the target has confirmed the last writes");
+  cluster.topology.replace({ assignments: alone });
+  await steps.maintain();
   expect(await reported(steps.run())).toEqual(SETTLED);
 });
 
