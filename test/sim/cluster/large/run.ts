@@ -1,7 +1,7 @@
 /**
  * `make sim PART=large`: runs the steps of steps.ts on 100 nodes in three zones, with 4,096 slots of three replicas.
  * A run fails if a check fails or a measurement exceeds its limit. A run also prints real CPU times and message sizes.
- * It needs 6 GB of memory.
+ * It needs 9 GB of memory, and half an hour of CPU.
  *
  *   NODES=25 SLOTS=1024         the size; without SLOTS, about 40 slots for each node
  *   CONSISTENT=1                makes the table consistent
