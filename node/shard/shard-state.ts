@@ -398,6 +398,11 @@ export abstract class ShardState implements RunSlot {
     return this.#time.nowMs(this.node, this.state.nowMs);
   }
 
+  /** Returns the same time as `nowMs`, without counting as a use of the slot. */
+  peekNowMs(): number {
+    return this.#time.nowMs(this.node, this.state.nowMs);
+  }
+
   protected begin(seed: number, loads?: CallLoads, leastMs = 0): void {
     const { stamp, deps, leaderships } = this.node;
     leaderships.noteExpiries();

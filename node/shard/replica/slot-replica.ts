@@ -160,6 +160,8 @@ export class SlotReplica implements ReplicaLog {
   }
 
   get nowMs(): number {
+    // A leader's time must advance even while its clock is behind, or the archive's window would never reach the last entry.
+    if (this.isServing) return this.shard.peekNowMs();
     return Math.max(this.#deps.node.turnWallMs(), this.shard.state.nowMs);
   }
 

@@ -207,6 +207,17 @@ test("if a slow first upload hides that the store's clock was always behind, a r
   expect(await restoredIndexes(world, { timeMs, clock: "table" })).toEqual(indexesAt(world, timeMs));
 });
 
+test("the last writes before a pause become restorable while the leader's clock is behind its slots' time", async () => {
+  const world = await startWorld();
+  world.offsetsMs.nodes[1] = -HOUR_MS;
+  await writeAndStore(world);
+  await world.failOver(1);
+  for (let count = 0; count < 4; count++) await writeAndStore(world);
+  const lastMs = await writeAndStore(world);
+  await world.clock.advanceAsync(5000);
+  expect(await restoredIndexes(world)).toEqual(indexesAt(world, lastMs));
+});
+
 test("however the clocks jump, a successful restore includes every write from before the requested time", async () => {
   const step = fc.oneof(
     fc.constantFrom("write", "write", "idle", "failOver", "restart"),
