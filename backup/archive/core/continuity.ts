@@ -5,13 +5,23 @@
  */
 
 import type { BaseCopy, LogHeader } from "../objects.ts";
-import { intersect, type Spans } from "./spans.ts";
+import { covers, intersect, type Spans } from "./spans.ts";
 
 /** Returns, by slot, the log index after which the object's entries begin. */
 export function startsOf({ slots, runs }: LogHeader): number[] {
   const starts = slots.map(({ position }) => position.index);
   for (const { slot, previous } of runs.toReversed()) starts[slot] = previous.index;
   return starts;
+}
+
+/**
+ * If a slot's log broke after `nextMs`, only an earlier object can restore that moment.
+ * That object may have had no entries, so its loss leaves no hole in the indexes.
+ */
+function findLostWindowEnd({ slots, windows }: LogHeader, nextMs: number): string | undefined {
+  if (!covers(windows, nextMs)) return undefined;
+  const slot = slots.findIndex(({ sinceMs }) => sinceMs === 0 || sinceMs > nextMs);
+  return slot < 0 ? undefined : `a log object before it is missing, which was the last before a gap in slot ${slot}`;
 }
 
 export class Continuity {
@@ -35,7 +45,11 @@ export class Continuity {
    */
   visit(header: LogHeader, promised: Spans): string | undefined {
     const [next] = intersect(promised, [{ fromMs: this.#untilMs + 1, untilMs: Number.MAX_SAFE_INTEGER }]);
-    const problem = next && (this.#findHole(header, next.fromMs) ?? this.#findAbsentCopy(header, next.fromMs));
+    const problem =
+      next &&
+      (this.#findHole(header, next.fromMs) ??
+        this.#findAbsentCopy(header, next.fromMs) ??
+        findLostWindowEnd(header, next.fromMs));
     this.#indexes = header.slots.map(({ position }, slot) => Math.max(position.index, this.#indexes[slot] ?? 0));
     this.#untilMs = Math.max(this.#untilMs, header.windows.at(-1)?.untilMs ?? -1);
     return problem;

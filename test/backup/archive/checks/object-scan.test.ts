@@ -28,7 +28,10 @@ function verify({ store, table, folder }: ModelArchive, onlyBodiesOf?: Set<strin
   return verifyTable(store, { table, folder, backups: [], onRead: () => {}, ...(onlyBodiesOf && { onlyBodiesOf }) });
 }
 
-test.each(seeds({ first: 1, count: 3 }))(
+/** This seed deletes the empty log object that ends a window. */
+const WINDOW_END_SEED = 271_080_003;
+
+test.each([...seeds({ first: 1, count: 3 }), WINDOW_END_SEED])(
   "scanObjects flags all damage that makes a moment unrestorable, so only flagged objects need verifying (seed %i)",
   async (seed) => {
     const random = new Prng(seed);
