@@ -63,7 +63,11 @@ function writesOf(type: string, random: Prng): readonly Parts[] {
   ];
 }
 
-test.each(["set", "hash", "zset"].flatMap((type) => seeds({ first: 1, count: 1 }).map((seed) => ({ type, seed }))))(
+/** With this seed, the two orders of elements fill different numbers of pages. With others, the numbers can be equal by chance. */
+const TELLING_SEED = 1;
+const SEEDS = [...new Set([TELLING_SEED, ...seeds({ first: 1, count: 1 })])];
+
+test.each(["set", "hash", "zset"].flatMap((type) => SEEDS.map((seed) => ({ type, seed }))))(
   "large writes to a $type give the same data and size in slices, in one go and in a binlog replay (seed $seed)",
   { timeout: hangLimitMs() },
   async ({ type, seed }) => {
@@ -90,7 +94,7 @@ test.each(["set", "hash", "zset"].flatMap((type) => seeds({ first: 1, count: 1 }
     }
     const [old, ordered] = outcomes;
     expect(ordered).toEqual({ ...old, fatals: [], sizeBytes: expect.any(Number) });
-    expect(ordered?.sizeBytes).not.toBe(old?.sizeBytes);
+    if (seed === TELLING_SEED) expect(ordered?.sizeBytes).not.toBe(old?.sizeBytes);
   },
 );
 

@@ -310,29 +310,34 @@ test("with stubs, the engine matches a model through evictions, flushes, refused
     return harness;
   };
   await fc.assert(
-    fc.property(fc.array(fc.tuple(event, fc.boolean()), { maxLength: 40, size: "max" }), async (steps) => {
-      const first = prepare(await EngineHarness.open(options));
-      first.store.faults.beforeWrite = () => nextTurn().then(nextTurn);
-      first.store.faults.delayRead = nextTurn;
-      const scenario = new Scenario(first, async () => prepare(await scenario.harness.crash(options)));
-      const keys = steps.flatMap(([each]) => (each.kind === "run" ? each.operations : []));
-      const names = new Set(keys.flatMap((each) => ("key" in each ? [each.key] : [])));
-      for (const [each, sweeps] of steps) {
-        await scenario.play(each);
-        const { harness } = scenario;
-        cacheOf(harness.engine).evictClean(harness.space);
-        harness.clock.advance(500);
-        if (sweeps) await harness.engine.sweeper.runRound().catch(expectFullOrClosed);
-        await harness.run((tx) => {
-          for (const database of [0, 1, 2]) {
-            tx.database = database;
-            for (const name of names) tx.readRecord(Buffer.from(name), 0, Buffer.byteLength(name), new View("header"));
-          }
-        });
-      }
-      await scenario.harness.close();
-    }),
+    fc.property(
+      fc.array(fc.tuple(event, fc.boolean()), { minLength: 20, maxLength: 40, size: "max" }),
+      async (steps) => {
+        const first = prepare(await EngineHarness.open(options));
+        first.store.faults.beforeWrite = () => nextTurn().then(nextTurn);
+        first.store.faults.delayRead = nextTurn;
+        const scenario = new Scenario(first, async () => prepare(await scenario.harness.crash(options)));
+        const keys = steps.flatMap(([each]) => (each.kind === "run" ? each.operations : []));
+        const names = new Set(keys.flatMap((each) => ("key" in each ? [each.key] : [])));
+        for (const [each, sweeps] of steps) {
+          await scenario.play(each);
+          const { harness } = scenario;
+          cacheOf(harness.engine).evictClean(harness.space);
+          harness.clock.advance(500);
+          if (sweeps) await harness.engine.sweeper.runRound().catch(expectFullOrClosed);
+          await harness.run((tx) => {
+            for (const database of [0, 1, 2]) {
+              tx.database = database;
+              for (const name of names)
+                tx.readRecord(Buffer.from(name), 0, Buffer.byteLength(name), new View("header"));
+            }
+          });
+        }
+        await scenario.harness.close();
+      },
+    ),
     { numRuns: budget(40) },
   );
-  expect([counts.found > 200, counts.mismatches]).toEqual([true, 0]);
+  expect(counts.mismatches).toBe(0);
+  expect(counts.found).toBeGreaterThan(200);
 });
