@@ -17,6 +17,8 @@ import { Transactions } from "./transactions.ts";
 const NEVER_MS = 36_000_000;
 /** The time limit for a takeover: the election of a manager, the new manager's wait for silent nodes, and a failover. */
 const TAKEN_OVER_MS = 14_000;
+/** The time limit for a follower that has caught up to become a member, once the manager allows it. */
+const REJOINED_MS = 1000;
 
 /** One way for the cluster to go down. `play` returns the leader that will be missing when the cluster restarts. */
 interface Course {
@@ -205,6 +207,16 @@ export async function stopOfEverything(cluster: Cluster, seed: number): Promise<
   await world.pass(3500);
   // A new manager that hears no other lease voter gives no lease at first, because its metadata may have been restored.
   if (machines.length === 2) await world.pass(TAKEN_OVER_MS, () => !cluster.managers.session?.liveness.isEarly);
+  // For the same reason, it lets no follower rejoin an in-sync set at first. Followers that stopped before their leader are out.
+  const lacksMembers = () =>
+    cluster.slots.some(({ replicas }) => {
+      const memberCount = replicas.filter(({ isSetMember }) => isSetMember).length;
+      return memberCount > 0 && memberCount <= shape.minInSyncReplicas;
+    });
+  if (lacksMembers()) {
+    await world.pass(TAKEN_OVER_MS, () => !cluster.managers.session?.liveness.isEarly);
+    await world.pass(REJOINED_MS, () => !lacksMembers());
+  }
   const { session } = cluster.managers;
   const isReported =
     session?.state && session.leadership.findings(session.state).map(describeFinding).join().includes(absent.host);
