@@ -110,7 +110,8 @@ test(`acknowledged writes survive when random nodes are killed at random times (
   await cluster.down();
   const { slotCount, differing } = await compareReplicas(dataDirectories());
   expect(differing).toEqual([]);
-  expect(slotCount).toBe(16 + 3 * 4);
+  // The slots of the table `single` have no second replica to compare.
+  expect(slotCount).toBe(16 + 2 * 4);
 });
 
 test("acknowledged writes survive when all nodes are killed at once", async () => {

@@ -62,7 +62,7 @@ async function digestsOf(path: string): Promise<Map<string, string>> {
   }
 }
 
-/** Compares the replicas of several stopped nodes. Returns the number of slots, and those whose replicas differ. */
+/** Compares the replicas of several stopped nodes. Returns how many slots have several, and those whose replicas differ. */
 export async function compareReplicas(paths: readonly string[]): Promise<{ slotCount: number; differing: string[] }> {
   const all = await Promise.all(paths.map(digestsOf));
   const slots = new Set(all.flatMap((digests) => [...digests.keys()]));
