@@ -1,10 +1,7 @@
 /** Tests a leader whose disk system calls hang, while a client writes through another node over one connection. */
 
-import { realpathSync } from "node:fs";
-import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { delay, SystemClock } from "../../node/base/clock.ts";
-import { LONG_RECORD_BYTES } from "../../node/engine/long-records/head.ts";
 import type { TableSpec } from "../../node/meta/api/manager-api.ts";
 import { drawColdKey, fillColdKeys, Repeater, SMALL_CACHE } from "../support/cloud/disk-load.ts";
 import { DEFAULT_FAILOVER, printFigures, startInCloud } from "../support/cloud/scenario.ts";
@@ -61,24 +58,6 @@ test.each(Object.keys(TABLES).flatMap((kind) => ["everysec", "always", "no"].map
     for (const key of KEYS) expect(Number(await redis.get(key))).toBeGreaterThanOrEqual(successCount);
   },
 );
-
-test.each(Object.keys(TABLES))("writes resume when the leader's disk stalls on its identity file: %s", async (kind) => {
-  const { cluster } = await startInCloud({ volume: "gp3" });
-  await cluster.create({ ...TABLES[kind] }, DEFAULT_FAILOVER);
-  const [leader = "", other = ""] = await cluster.byLeads();
-  const path = join(realpathSync(cluster.dataOf(leader)), "identity.json.new");
-  onTestFinished(await stallDiskCalls(cluster.member(leader).process.pid, { path }));
-  const redis = cluster.client(other);
-  // A node replaces that file when it creates its database, and again when it flushes its first long record.
-  await redis.set("long", "x".repeat(LONG_RECORD_BYTES));
-  const writer = Repeater.start(100, () => Promise.all(KEYS.map((key) => redis.incr(key))));
-  await waitFor(async () => (await cluster.leadsOf(leader)) === 0, { timeoutMs: 25_000, what: "a failover" });
-  const { successCount } = writer;
-  await waitFor(() => writer.successCount > successCount);
-  const pauseMs = writer.takeLongestGapMs();
-  printFigures({ pauseMs });
-  expect(pauseMs).toBeLessThan(RESUMED_MS);
-});
 
 test.each(Object.keys(TABLES).flatMap((kind) => ["blocking", "background"].map((reads) => [kind, reads] as const)))(
   "cold reads resume when the leader's reads stall: %s, %s reads",

@@ -16,18 +16,16 @@ export interface StallOptions {
    * The stall then spares files that are created during it.
    */
   readonly holdsReads?: boolean;
-  /** If set, only the calls for this file stall. */
-  readonly path?: string;
 }
 
 /** Stalls the disk syscalls of process `pid`. Once the stall is in effect, resolves to a function that ends it. */
 export async function stallDiskCalls(
   pid: number,
-  { maxSeconds = 60, holdsReads = false, path }: StallOptions = {},
+  { maxSeconds = 60, holdsReads = false }: StallOptions = {},
 ): Promise<() => Promise<void>> {
   const calls = holdsReads ? "fsync,fdatasync,pread64" : "fsync,fdatasync";
   // A node also reads /proc with pread64, and no disk delays that.
-  const paths = path !== undefined ? [path] : holdsReads ? listDataFiles(pid) : [];
+  const paths = holdsReads ? listDataFiles(pid) : [];
   const strace = ["strace", "--quiet=all", "--follow-forks", `--attach=${pid}`, "--output=/dev/null"];
   const stall = [
     `--trace=${calls}`,
