@@ -49,6 +49,16 @@ class Run {
     if (this.failures.length > 0) throw this.failures[0];
   }
 
+  /** Advances the time until a step commits no new epoch, for at most a second. */
+  async passUntilUnchanged(): Promise<void> {
+    const readEpoch = () => this.leaders[0]?.session?.state?.epoch;
+    for (let step = 0; step < 10; step++) {
+      const epoch = readEpoch();
+      await this.pass(100);
+      if (readEpoch() === epoch) return;
+    }
+  }
+
   readonly failures: unknown[] = [];
 
   step(): void {
@@ -114,6 +124,8 @@ describe("managers under faults", () => {
       run.world.lossShare = 0;
       for (const manager of run.managers) manager.resume();
       await run.pass(15_000);
+      // Moves and hand-overs go on. A node learns of an epoch only in the step after its commit.
+      await run.passUntilUnchanged();
       expect(run.leaders).toHaveLength(1);
       const state = run.leaders[0]?.session?.state;
       if (!state) throw new Error("the leader has a state");
