@@ -36,6 +36,7 @@ import { wholeRecordBytes } from "../long-records/head.ts";
 import type { StoredValue } from "../long-records/point-reads.ts";
 import type { SlotSpace } from "../slot-space.ts";
 import type { RecordNeed } from "../transaction.ts";
+import { Repeats } from "./repeats.ts";
 import { BYTES_PER_KEY, fitsStub, SlotStubs, type Stub, type StubMemory } from "./slot-stubs.ts";
 import { StubDemand } from "./stub-demand.ts";
 
@@ -70,6 +71,7 @@ export class Stubs implements StubMemory {
   limits: StubLimits = { budgetBytes: 0, spareBytes: 0, leftBytes: 0 };
   onResize: () => void = () => {};
   readonly demand = new StubDemand();
+  readonly repeats = new Repeats();
   /** Slots by the low 32 bits of their generation. The map also has the drafts. */
   readonly #spaces: ReadonlyMap<number, SlotSpace>;
   /** The slots in which a stub has differed from the database. They get no more stubs. */

@@ -65,7 +65,7 @@ import type { UnconfirmedWrites } from "./unconfirmed-writes.ts";
 const EMPTY = Buffer.alloc(0);
 /** The `#lastRef` of a lookup that has skipped the stored record, for a blind write. */
 const UNREAD: Ref = -1;
-/** A long record is cached whole once its header has answered this many lookups, because a cached record is found faster. */
+/** A record is cached whole once its head or stub has answered this many lookups, because a cached record is found faster. */
 const HEADER_USES = 16;
 const NO_HASH_KEY: HashKey = { k0: 0, k1: 0 };
 
@@ -635,6 +635,8 @@ export class OverlayTransaction implements Transaction {
     stubs.noteUsed(space);
     if (this.#stubCheck.isDue)
       void this.#stubCheck.compare(space, this.#describe(hash, key, "value").databaseKey, stub);
+    if (out.need === "header" && stubs.repeats.count(hash) % HEADER_USES === 0)
+      this.#reads.loadAhead(this.#describe(hash, key, "value"), this.loads.kind);
     this.#lastEnd = -1;
     out.buf = stub.value;
     out.start = 0;

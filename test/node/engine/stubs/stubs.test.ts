@@ -91,6 +91,16 @@ describe.each(["short", "long"] as const)("%s records with stubs", (size) => {
     await harness.run((tx) => lookUp(tx, "k1", "cached"));
     expect([engine.diskReadCount, engine.stats.cacheEntries]).toEqual([2, 2]);
   });
+
+  test("are cached if one of them is looked up again and again, but not after a few lookups of each", async () => {
+    const slot = await openCovered(SIZES[size]);
+    const { engine } = slot;
+    for (let i = 0; i < 5 * COUNT; i++) await exists(slot, `k${i % COUNT}`);
+    expect([engine.diskReadCount, engine.stats.cacheEntries]).toEqual([0, 0]);
+    for (let i = 0; i < 50; i++) expect(await exists(slot, "k0")).toBe(true);
+    await expect.poll(() => engine.stats.cacheEntries).toBe(1);
+    expect(engine.diskReadCount).toBe(1);
+  });
 });
 
 test("an eviction replaces the stub", async () => {
