@@ -201,6 +201,10 @@ export class Replication {
       onLost: deps.onLostWrites,
       findLog: (table, slot) => host.find(table, slot),
       wantsTogether: (table) => hasGroups(source.current()?.tables.get(table)) && !this.consensus.hasTable(table),
+      assignedLeaderOf: (table, slot) => {
+        const assignment = source.current()?.assignments.get(table)?.[slot];
+        return assignment?.replicas[assignment.leader]?.node;
+      },
       heardMs: (node) => this.grants.heardMs(node),
       isLearner: (log) => isLearnerIn(source.current(), log),
       onLearned: () => this.#reportLearners(),

@@ -41,6 +41,8 @@ export interface ReplicationFollowerDeps {
   readonly findLog: (table: TableId, slot: number) => ReplicaLog | undefined;
   /** Whether a table's transactions can span slots, as in a `Together` table. Defaults to false. */
   readonly wantsTogether?: (table: TableId) => boolean;
+  /** Returns the slot's leader in the topology. By default, all slots count as having the same one. */
+  readonly assignedLeaderOf?: (table: TableId, slot: number) => NodeId | undefined;
   /** Returns when a node last answered, in monotonic ms. Defaults to the current time. */
   readonly heardMs?: (node: NodeId) => number | undefined;
   /** Whether the replica is a learner. Defaults to false. */
@@ -129,6 +131,7 @@ export class ReplicationFollower {
     const { heardMs = () => deps.clock.monotonicMs() } = deps;
     this.gate = new GroupGate({
       wantsTogether: () => false,
+      assignedLeaderOf: () => undefined,
       ...deps,
       leaderHeardMs: ({ table, slot }) => heardMs(this.leaderOf(table, slot) as NodeId) ?? Number.NEGATIVE_INFINITY,
       findStream: (table, slot) => this.streamOf(table, slot),

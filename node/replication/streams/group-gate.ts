@@ -6,7 +6,7 @@
  * Invariants
  * 1. All streams deliver entries in the leader's order, so the oldest held group always becomes complete.
  * 2. A group does not wait for a slot that is receiving a snapshot. That slot is then torn until it has caught up.
- *    Installing a snapshot or truncating a log in one slot makes all slots of the table torn.
+ *    Installing a snapshot or truncating a log in one slot makes all slots of the table torn that have the same leader.
  *    A failover does not choose a node with a torn slot, and a new leader does not fetch snapshots from it.
  * 3. A replica that fetches entries before it leads never appends only part of a group.
  */
@@ -14,7 +14,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { GroupLink } from "../../binlog/group-link.ts";
-import type { TableId } from "../../meta/ids.ts";
+import type { NodeId, TableId } from "../../meta/ids.ts";
 import { REDIS_SLOT_COUNT } from "../../meta/slot.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import { slotKey } from "../channel.ts";
@@ -50,6 +50,7 @@ export interface GroupGateDeps {
   readonly findLog: (table: TableId, slot: number) => ReplicaLog | undefined;
   readonly streams: () => Iterable<GatedStream>;
   readonly wantsTogether: (table: TableId) => boolean;
+  readonly assignedLeaderOf: (table: TableId, slot: number) => NodeId | undefined;
   /** When the node that the replica follows last answered, monotonic ms. */
   readonly leaderHeardMs: (log: ReplicaLog) => number;
   /** Called when slots of the replica's table become torn. */
@@ -86,12 +87,12 @@ export class GroupGate {
   readonly #owed = new Map<number, GroupLink>();
   /** The entries at which a future leader's fetch is stuck permanently, because another part of their transaction is lost. */
   readonly #deadEnds = new WeakSet<HeldHead>();
-  readonly #jumpCounts = new Map<TableId, number>();
+  /** For each table, the slot of each snapshot or truncation, oldest first. */
+  readonly #jumps = new Map<TableId, number[]>();
   /**
    * These maps show whether a replica has caught up since its table's last snapshot or truncation.
-   * `#jumpCounts` counts those events.
-   * `#openedAt` holds the count at the time when each stream was opened. It is copied to `#provenAt` when the stream catches up.
-   * A replica is torn while its `#provenAt` is below the current count.
+   * `#openedAt` holds the count of those events when each stream was opened. It is copied to `#provenAt` when the stream catches up.
+   * A replica can be torn only while its `#provenAt` is below the current count.
    */
   readonly #openedAt = new WeakMap<GatedStream, number>();
   readonly #provenAt = new WeakMap<ReplicaLog, number>();
@@ -111,7 +112,7 @@ export class GroupGate {
 
   /** Whether the slot may lack its part of a transaction that another slot here has. */
   isTorn(log: ReplicaLog): boolean {
-    return this.#isOwed(log) || (this.#provenAt.get(log) ?? 0) < (this.#jumpCounts.get(log.table) ?? 0);
+    return this.#isOwed(log) || this.#isBehindJump(log);
   }
 
   /**
@@ -123,7 +124,7 @@ export class GroupGate {
   }
 
   noteOpened(stream: GatedStream): void {
-    this.#openedAt.set(stream, this.#jumpCounts.get(stream.log.table) ?? 0);
+    this.#openedAt.set(stream, this.#countJumps(stream.log.table));
   }
 
   noteCaughtUp(stream: GatedStream): void {
@@ -135,7 +136,7 @@ export class GroupGate {
     const { table } = log;
     if (!this.#deps.wantsTogether(table)) return;
     this.#deps.onTear?.(log);
-    this.#jumpCounts.set(table, (this.#jumpCounts.get(table) ?? 0) + 1);
+    this.#jumps.getOrInsert(table, []).push(log.slot);
     this.#scheduleRecheck();
   }
 
@@ -225,6 +226,24 @@ export class GroupGate {
     return isLate || other?.state === "copying" || this.#owed.has(slotKey(log.table, log.slot)) ? "owed" : "awaited";
   }
 
+  /**
+   * Whether a slot with the same leader has jumped since this one last caught up.
+   * Slots with different leaders fail over separately, so this node's copy of one does not matter for the other.
+   */
+  #isBehindJump(log: ReplicaLog): boolean {
+    const { assignedLeaderOf } = this.#deps;
+    const { table, slot } = log;
+    const jumps = this.#jumps.get(table);
+    if (jumps === undefined) return false;
+    for (let at = jumps.length - 1; at >= (this.#provenAt.get(log) ?? 0); at--)
+      if (assignedLeaderOf(table, jumps[at] as number) === assignedLeaderOf(table, slot)) return true;
+    return false;
+  }
+
+  #countJumps(table: TableId): number {
+    return this.#jumps.get(table)?.length ?? 0;
+  }
+
   #isOwed(log: ReplicaLog): boolean {
     const key = slotKey(log.table, log.slot);
     const link = this.#owed.get(key);
@@ -266,12 +285,12 @@ export class GroupGate {
    * A slot that reaches this index has its part of every earlier transaction, and is no longer torn.
    */
   #reopenUnproven(): void {
-    if (this.#jumpCounts.size === 0) return;
+    if (this.#jumps.size === 0) return;
     const streams = [...this.#deps.streams()];
     const copied = new Set(streams.filter(({ state }) => state === "copying").map(({ log }) => log.table));
     for (const stream of streams) {
       const { table } = stream.log;
-      const isStale = (this.#openedAt.get(stream) ?? 0) < (this.#jumpCounts.get(table) ?? 0);
+      const isStale = (this.#openedAt.get(stream) ?? 0) < this.#countJumps(table);
       if (!isStale || stream.isFetch || stream.state === "disconnected") continue;
       if (stream.state === "streaming" && !copied.has(table)) stream.reopen();
       else this.#scheduleRecheck();

@@ -67,6 +67,7 @@ beforeEach(async () => {
         findLog: () => replica,
         streams: () => [],
         wantsTogether: () => false,
+        assignedLeaderOf: () => undefined,
         leaderHeardMs: () => 0,
       }),
       isLearner: () => false,

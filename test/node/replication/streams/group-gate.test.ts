@@ -5,6 +5,7 @@ import { Argv } from "../../../../node/base/argv.ts";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { silentLogger } from "../../../../node/base/log.ts";
 import { commandNamed } from "../../../../node/commands/registry.ts";
+import type { NodeId } from "../../../../node/meta/ids.ts";
 import { hashLayout } from "../../../../node/meta/slot.ts";
 import { ReplicationFollower } from "../../../../node/replication/streams/follower.ts";
 import type { FollowerStream } from "../../../../node/replication/streams/follower-stream.ts";
@@ -24,6 +25,8 @@ let own: ReplicaMachine;
 let clock: VirtualClock;
 let follower: ReplicationFollower;
 let silentSinceMs: number | undefined;
+/** The leader of each slot in the topology. */
+let leaders: NodeId[];
 
 const streamOf = (slot: number) => follower.streamOf(TABLE, slot) as FollowerStream;
 const indexes = () => [0, 1].map((slot) => own.replica(slot).last.index);
@@ -33,11 +36,13 @@ async function start(slotCount: number) {
   [leader, own] = [await ReplicaMachine.withReplicas(slotCount), await ReplicaMachine.withReplicas(slotCount, 1001)];
   clock = new VirtualClock();
   silentSinceMs = undefined;
+  leaders = Array.from({ length: slotCount }, () => channel.peer);
   const deps = { clock, logger: silentLogger, random: () => 0, epoch: () => 1, defer: queueMicrotask, onLost() {} };
   follower = new ReplicationFollower({
     ...deps,
     findLog: (table, slot) => own.host.find(table, slot),
     wantsTogether: () => true,
+    assignedLeaderOf: (_, slot) => leaders[slot],
     heardMs: () => silentSinceMs ?? clock.monotonicMs(),
   });
   follower.onOpen(channel);
@@ -169,6 +174,16 @@ it("a snapshot of one slot marks every slot as torn until that slot catches up a
   await clock.advanceAsync(200);
   await send(1, false);
   expect(torn()).toEqual([true, false]);
+});
+
+it("a snapshot of one slot marks another slot as torn only while the two have the same leader", async () => {
+  await follow([0, 1]);
+  for (const slot of [0, 1]) await send(slot);
+  leaders[0] = nodeIdOf(2);
+  follower.gate.noteJump(own.replica(0));
+  expect(torn()).toEqual([true, false]);
+  leaders[1] = nodeIdOf(2);
+  expect(torn()).toEqual([true, true]);
 });
 
 it("a candidate never appends part of a transaction, and detects when the rest cannot arrive", async () => {
