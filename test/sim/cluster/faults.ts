@@ -1,6 +1,7 @@
 /** The faults that the simulation injects into a cluster. Each lasting fault schedules its own repair. */
 
 import { every } from "../../../node/base/clock.ts";
+import { OperatingError } from "../../../node/base/errors.ts";
 import { GRANT_MS, isBarred } from "../../../node/meta/lease-rules.ts";
 import type { Cluster } from "./cluster.ts";
 import { Machine } from "./machine.ts";
@@ -19,6 +20,11 @@ function separate(cluster: Cluster, [some, others]: [string[], string[]], durati
       cluster.repairAfter(durationMs, cluster.network.cut(other, one));
     }
   }
+}
+
+/** Ignores the refusal of a flush whose writes stay unconfirmed, as at a leader that is cut off. Rethrows any other error. */
+export function allowUncommitted(error: unknown): void {
+  if (!(error instanceof OperatingError && error.code === "NotCommitted")) throw error;
 }
 
 function startAfter(cluster: Cluster, { host }: Machine, durationMs: number): void {
@@ -92,7 +98,7 @@ export const FAULTS = {
   dropLog: (_, machine) =>
     machine.node?.process.soon(async () => {
       if (!machine.node?.takesClients || machine.node.isStopping) return;
-      await machine.data.dropLog();
+      await machine.data.dropLog().catch(allowUncommitted);
     }),
   isolate: (cluster, { host }, durationMs) => separate(cluster, [[host], hostsOf(cluster)], durationMs),
   cutFromPeers: (cluster, { host }, durationMs) =>

@@ -1,7 +1,7 @@
 /** Faults and bulk changes of the data that happen while caches are being warmed. Each fault ends before the next one starts. */
 
 import { present } from "../../../../node/base/assert.ts";
-import { FAULTS } from "../faults.ts";
+import { allowUncommitted, FAULTS } from "../faults.ts";
 import type { Machine } from "../machine.ts";
 import type { OrderedCluster } from "../ordered/cluster.ts";
 import { findCache } from "./accepted-records.ts";
@@ -24,7 +24,7 @@ function flushAndEvict({ node }: Machine): void {
   node?.process.soon(async () => {
     const { plane } = node;
     if (plane === undefined || !node.takesClients || node.isStopping) return;
-    await plane.save();
+    await plane.save().catch(allowUncommitted);
     for (const { shard } of plane.replicas.all()) findCache(shard.data.space)?.evictClean(shard.data.space);
   });
 }
