@@ -6,7 +6,7 @@
  * Invariants
  * 1. All streams deliver entries in the leader's order, so the oldest held group always becomes complete.
  * 2. A group does not wait for a slot that is receiving a snapshot. That slot is then torn until it has caught up.
- *    Installing a snapshot or truncating a log in one slot makes all slots of the table torn that have the same leader.
+ *    After a snapshot or a truncation in one slot, all of the table's slots with the same leader are torn.
  *    A failover does not choose a node with a torn slot, and a new leader does not fetch snapshots from it.
  * 3. A replica that fetches entries before it leads never appends only part of a group.
  */
