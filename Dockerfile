@@ -1,8 +1,8 @@
 # One image for the operator, managers and nodes. It contains only Node and the program. It runs with a read-only root
 # and under any user ID, as OpenShift requires. test/kube/images/layout.ts describes the same layout, and a test compares both.
 #
-#   docker build -t pika:0.8.0 .
-#   docker build -t pika:0.8.0 --build-arg BASE_IMAGE=registry.example/base:1 .
+#   docker build -t pika:0.9.0 .
+#   docker build -t pika:0.9.0 --build-arg BASE_IMAGE=registry.example/base:1 .
 #
 # The base image needs only a glibc that is at least as new as the build image's. Node's other libraries are copied from
 # the build image, which must have them where Debian and Ubuntu do.

@@ -47,7 +47,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: import
-          image: registry.example.com/pika:0.8.0
+          image: registry.example.com/pika:0.9.0
           # For a source with TLS, write rediss:// and add --source-ca-file. For a target without, do the reverse.
           args:
             - import

@@ -13,7 +13,7 @@ metadata:
   name: main
 spec:
   # When you raise the version, also set featureLevel to status.featureLevel, so that you can go back: docs/operations/upgrade.md.
-  version: 0.8.0
+  version: 0.9.0
   tls:
     mode: Required
     # With cert-manager, replace this by certManager: {issuerRef: {name: …}}.

@@ -1,4 +1,4 @@
-# The image of the operator. Clusters that name no image use it too. Build it with `docker build -t pika:0.8.0 .`, then push
+# The image of the operator. Clusters that name no image use it too. Build it with `docker build -t pika:0.9.0 .`, then push
 # it to a registry or load it into kind. If you set a tag or digest, set it again at each upgrade, or the old operator stays.
 image:
   repository: pika

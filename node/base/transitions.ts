@@ -17,44 +17,12 @@ export interface Release {
 }
 
 /** The only release from which a cluster can roll to this one, and back. */
-export const PREVIOUS_RELEASE: Release = { version: "0.7.0", featureLevel: 7, peerProtocol: 11 };
-export const THIS_RELEASE: Release = { version: "0.8.0", featureLevel: 8, peerProtocol: 12 };
+export const PREVIOUS_RELEASE: Release = { version: "0.8.0", featureLevel: 8, peerProtocol: 12 };
+export const THIS_RELEASE: Release = { version: "0.9.0", featureLevel: 9, peerProtocol: 13 };
 
 /** The comment of a row says what is different with the transition, and why the previous release needs the old behaviour. */
 export const TRANSITIONS = [
-  /** The managers' status and tables have no `notes`. 0.7.0 refuses these replies without that field. */
-  { name: "statusWithoutNotes", introducedIn: "0.8.0" },
-  /** An image runs only at level 7 or above. A cluster of 0.7.0 can be at any lower level, and its spec may hold it there. */
-  { name: "minimumLevel", introducedIn: "0.8.0" },
-  /** An image has only RocksDB, and converts LevelDB at its start. Nodes of 0.7.0 can run either engine. */
-  { name: "onlyRocksDb", introducedIn: "0.8.0" },
-  /** A manager's refusal of a proof has no header `pika-read-only`. Without it, 0.7.0 would blame the manager's version for a wrong token. */
-  { name: "refusalWithoutReadOnlyHeader", introducedIn: "0.8.0" },
-  /** A manager that refuses another cluster's metadata logs that cluster in the field `found`. 0.7.0 names only its id, in a sentence. */
-  { name: "refusalWithFoundCluster", introducedIn: "0.8.0" },
-  /** The reply to a heartbeat has no `grantMs`. A node of 0.7.0 ignores its value, but refuses a reply without it. */
-  { name: "heartbeatWithoutGrant", introducedIn: "0.8.0" },
-  /** The managers' list of events has no `isStored`, which is always true. 0.7.0 refuses a list without that field. */
-  { name: "eventsWithoutIsStored", introducedIn: "0.8.0" },
-  /** Without `--verify-period-hours`, an archiver checks its archive weekly. 0.7.0 never does, and its pods get no flag for a period of 0. */
-  { name: "archiveCheckByDefault", introducedIn: "0.8.0" },
-  /** A table is synchronous unless its spec opts out, and its slots have in-sync sets. 0.7.0 can neither decode nor keep them. */
-  { name: "synchronousTables", introducedIn: "0.8.0" },
-  /** Without `failover.replaceAfterSeconds`, a node that stays down is replaced after the default time. 0.7.0 never replaces it. */
-  { name: "replacementByDefault", introducedIn: "0.8.0" },
-  /**
-   * Only `access: Open` removes a password, and nodes in protected mode refuse remote clients of a table with neither.
-   * 0.7.0 drops that field, and removes the password of a table whose spec has none.
-   */
-  { name: "declaredAccess", introducedIn: "0.8.0" },
-  /** The spec of an unfinished restore names `leaders: Spread`, or else follows its source. 0.7.0 would not store that change alone. */
-  { name: "restoreFollowsLeaders", introducedIn: "0.8.0" },
-  /** An archiver reports the replicas that moves may remove, and moves wait for that. An archiver of 0.7.0 would never release one. */
-  { name: "movesAwaitArchiver", introducedIn: "0.8.0" },
-  /** A log object's header ends with the upload time of the object before it. 0.7.0 would take those bytes for damage. */
-  { name: "recordedUploadTimes", introducedIn: "0.8.0" },
-  /** A write that postpones an expiry may keep the old entry of the expiry index. 0.7.0 would drop that entry, and never remove the key. */
-  { name: "keptExpiryEntries", introducedIn: "0.8.0" },
+  // A row has the form { name: "shortName", introducedIn: "0.9.0" }.
 ] as const;
 
 export type Transition = (typeof TRANSITIONS)[number]["name"];
@@ -66,8 +34,28 @@ export type Party = Pick<Release, "featureLevel"> | Pick<Release, "peerProtocol"
  * Whether the party has the transition. A pre-release has the transitions of its release.
  * The name does not affect the result, because all rows belong to this release. It ties the caller to a row.
  */
-export function hasTransition(party: Party, _name: Transition): boolean {
-  if ("featureLevel" in party) return party.featureLevel >= THIS_RELEASE.featureLevel;
-  if ("peerProtocol" in party) return party.peerProtocol >= THIS_RELEASE.peerProtocol;
-  return isAtLeast(party.version, `${THIS_RELEASE.version}-0`);
+export function hasTransition(party: Party, name: Transition | (typeof EXPIRED)[number]): boolean {
+  const release = (EXPIRED as readonly string[]).includes(name) ? PREVIOUS_RELEASE : THIS_RELEASE;
+  if ("featureLevel" in party) return party.featureLevel >= release.featureLevel;
+  if ("peerProtocol" in party) return party.peerProtocol >= release.peerProtocol;
+  return isAtLeast(party.version, `${release.version}-0`);
 }
+
+/** The transitions of 0.8.0 whose old behaviour has not been deleted yet. Do not ask for them in new code. */
+const EXPIRED = [
+  "statusWithoutNotes",
+  "minimumLevel",
+  "onlyRocksDb",
+  "refusalWithoutReadOnlyHeader",
+  "refusalWithFoundCluster",
+  "heartbeatWithoutGrant",
+  "eventsWithoutIsStored",
+  "archiveCheckByDefault",
+  "synchronousTables",
+  "replacementByDefault",
+  "declaredAccess",
+  "restoreFollowsLeaders",
+  "movesAwaitArchiver",
+  "recordedUploadTimes",
+  "keptExpiryEntries",
+] as const;

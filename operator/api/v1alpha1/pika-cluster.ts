@@ -337,7 +337,7 @@ const networkPolicy = z
   })
   .describe("Who may reach the pods.");
 
-const VERSION_FAULT = "must be a version such as 0.8.0";
+const VERSION_FAULT = "must be a version such as 0.9.0";
 
 /** `spec` of a PikaCluster. */
 export const clusterSpec = z

@@ -7,10 +7,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   failurePolicy: Ignore
   # The defaults are spelled out, or every `kubectl apply` would report a change.
@@ -57,10 +57,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   policyName: definitions.pika.io
   validationActions: [Deny]
@@ -73,10 +73,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   failurePolicy: Ignore
   # The defaults are spelled out, or every `kubectl apply` would report a change.
@@ -143,10 +143,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   policyName: downgrades.pika.io
   validationActions: [Deny]

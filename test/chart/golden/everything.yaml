@@ -8,10 +8,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   podSelector:
     matchLabels:
@@ -67,10 +67,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -90,10 +90,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
   annotations:
     cloud.example/role: pika
 automountServiceAccountToken: false
@@ -107,10 +107,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [pika.io]
@@ -125,10 +125,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
@@ -149,10 +149,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 rules:
   - apiGroups: [pika.io]
     resources: [pikaclusters, pikatables, pikabackups]
@@ -188,10 +188,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
     servicebinding.io/controller: "true"
 rules:
   - apiGroups: [pika.io]
@@ -208,10 +208,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 rules:
   - apiGroups: [""]
     resources: [nodes]
@@ -225,10 +225,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 rules:
   - apiGroups: [pika.io]
     resources: [pikaclusters, pikatables, pikabackups]
@@ -311,10 +311,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -333,10 +333,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -356,10 +356,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -380,10 +380,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 rules:
   - apiGroups: [""]
     resources: [secrets]
@@ -434,10 +434,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -458,10 +458,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
     app.kubernetes.io/component: operator
 spec:
   selector:
@@ -481,10 +481,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
     app.kubernetes.io/component: operator
 spec:
   replicas: 2
@@ -606,10 +606,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   matchingPrecedence: 950
   priorityLevelConfiguration: {name: "pika-system-pika-operator"}
@@ -628,10 +628,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   matchingPrecedence: 180
   priorityLevelConfiguration: {name: leader-election}
@@ -655,10 +655,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   namespaceSelector: {any: true}
   selector:
@@ -681,10 +681,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   namespaceSelector: {any: true}
   selector:
@@ -707,10 +707,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   namespaceSelector: {any: true}
   selector:
@@ -733,10 +733,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   namespaceSelector: {any: true}
   selector:
@@ -759,10 +759,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   namespaceSelector: {any: true}
   selector:
@@ -784,10 +784,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   type: Limited
   limited:
@@ -806,10 +806,10 @@ metadata:
     release: prometheus
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   groups:
     - name: pika-operator
@@ -1296,10 +1296,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   selector:
     matchLabels:
@@ -1321,10 +1321,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test

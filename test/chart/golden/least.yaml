@@ -9,10 +9,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
     app.kubernetes.io/component: operator
 spec:
   selector:
@@ -32,10 +32,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
     app.kubernetes.io/component: operator
 spec:
   replicas: 1
@@ -74,11 +74,11 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: "pika:0.8.0"
+          image: "pika:0.9.0"
           imagePullPolicy: IfNotPresent
           args:
             - operator
-            - --image=pika:0.8.0
+            - --image=pika:0.9.0
             - --etcd-image=quay.io/coreos/etcd:v3.6.16
             - --lease-name=pika
             # Empty: all IPv4 and IPv6 addresses.
@@ -128,10 +128,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
@@ -149,7 +149,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: "pika:0.8.0"
+      image: "pika:0.9.0"
       imagePullPolicy: IfNotPresent
       command: [/usr/local/bin/node, -e]
       args:

@@ -8,10 +8,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   podSelector:
     matchLabels:
@@ -35,10 +35,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -58,10 +58,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 automountServiceAccountToken: false
 
 ---
@@ -75,10 +75,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 rules:
   - apiGroups: [pika.io]
     resources: [pikatables]
@@ -92,10 +92,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -114,10 +114,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 rules:
   - apiGroups: [pika.io]
     resources: [pikaclusters, pikatables, pikabackups]
@@ -193,10 +193,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 rules:
   - apiGroups: [pika.io]
     resources: [pikaclusters, pikatables, pikabackups]
@@ -273,10 +273,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -296,10 +296,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -318,10 +318,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -340,10 +340,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -364,10 +364,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
     app.kubernetes.io/component: operator
 spec:
   selector:
@@ -387,10 +387,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
     app.kubernetes.io/component: operator
 spec:
   replicas: 2
@@ -442,11 +442,11 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: "pika:0.8.0"
+          image: "pika:0.9.0"
           imagePullPolicy: IfNotPresent
           args:
             - operator
-            - --image=pika:0.8.0
+            - --image=pika:0.9.0
             - --etcd-image=quay.io/coreos/etcd:v3.6.16
             - --watch-namespace=one
             - --watch-namespace=two
@@ -498,10 +498,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
@@ -519,7 +519,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: "pika:0.8.0"
+      image: "pika:0.9.0"
       imagePullPolicy: IfNotPresent
       command: [/usr/local/bin/node, -e]
       args:

@@ -8,10 +8,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   podSelector:
     matchLabels:
@@ -35,10 +35,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 spec:
   maxUnavailable: 1
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -58,10 +58,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 automountServiceAccountToken: false
 
 ---
@@ -74,10 +74,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 rules:
   - apiGroups: [""]
     resources: [nodes]
@@ -91,10 +91,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 rules:
   - apiGroups: [pika.io]
     resources: [pikaclusters, pikatables, pikabackups]
@@ -177,10 +177,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -199,10 +199,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -222,10 +222,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -245,10 +245,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -269,10 +269,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
     app.kubernetes.io/component: operator
 spec:
   selector:
@@ -292,10 +292,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
     app.kubernetes.io/component: operator
 spec:
   replicas: 2
@@ -347,11 +347,11 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: "pika:0.8.0"
+          image: "pika:0.9.0"
           imagePullPolicy: IfNotPresent
           args:
             - operator
-            - --image=pika:0.8.0
+            - --image=pika:0.9.0
             - --etcd-image=quay.io/coreos/etcd:v3.6.16
             - --lease-name=pika-operator
             # Empty: all IPv4 and IPv6 addresses.
@@ -401,10 +401,10 @@ metadata:
   labels:
     app.kubernetes.io/name: pika-operator
     app.kubernetes.io/instance: "pika-operator"
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
     app.kubernetes.io/part-of: pika
-    helm.sh/chart: pika-operator-0.8.0
+    helm.sh/chart: pika-operator-0.9.0
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
@@ -422,7 +422,7 @@ spec:
       type: RuntimeDefault
   containers:
     - name: test
-      image: "pika:0.8.0"
+      image: "pika:0.9.0"
       imagePullPolicy: IfNotPresent
       command: [/usr/local/bin/node, -e]
       args:

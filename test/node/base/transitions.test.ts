@@ -1,12 +1,19 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { hasTransition, PREVIOUS_RELEASE, THIS_RELEASE, TRANSITIONS } from "../../../node/base/transitions.ts";
+import {
+  hasTransition,
+  PREVIOUS_RELEASE,
+  THIS_RELEASE,
+  TRANSITIONS,
+  type Transition,
+} from "../../../node/base/transitions.ts";
 import { readSources } from "../../support/tidy/source-files.ts";
 
 const { version } = JSON.parse(readFileSync(join(import.meta.dirname, "../../../package.json"), "utf8"));
 /** The release in development. Its patch releases and pre-releases have the same transitions. */
 const DEVELOPED = version.replace(/^(\d+\.\d+)\..*/, "$1.0");
+const ROWS: readonly { name: string; introducedIn: string }[] = TRANSITIONS;
 
 test("this release is the one in development, and follows the previous one", () => {
   expect(THIS_RELEASE.version).toBe(DEVELOPED);
@@ -15,14 +22,14 @@ test("this release is the one in development, and follows the previous one", () 
 });
 
 test("no transition is older than the release in development", () => {
-  const outdated = TRANSITIONS.filter(({ introducedIn }) => introducedIn !== DEVELOPED);
+  const outdated = ROWS.filter(({ introducedIn }) => introducedIn !== DEVELOPED);
   expect(outdated, "delete these rows, and the old behaviour that they keep").toEqual([]);
 });
 
 test("the program asks for every transition", () => {
   const sources = readSources(["node", "operator", "backup", "migrate", "console", "bin"]);
   const askers = sources.filter(({ code }) => /(?<!function )\bhasTransition\(/.test(code));
-  expect(TRANSITIONS.filter(({ name }) => !askers.some(({ text }) => text.includes(`"${name}"`)))).toEqual([]);
+  expect(ROWS.filter(({ name }) => !askers.some(({ text }) => text.includes(`"${name}"`)))).toEqual([]);
 });
 
 test.each([
@@ -36,5 +43,6 @@ test.each([
   [{ version: THIS_RELEASE.version }, true],
   [{ version: "1.0.0" }, true],
 ])("%o has the transitions: %s", (party, expected) => {
-  for (const { name } of TRANSITIONS) expect(hasTransition(party, name)).toBe(expected);
+  // The list is empty at the start of a release, and the name does not affect the result.
+  expect(hasTransition(party, "any" as Transition)).toBe(expected);
 });

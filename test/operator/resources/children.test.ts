@@ -14,8 +14,8 @@ function blueprintOf(spec: object, over: Partial<ClusterBlueprint> = {}): Cluste
     spec: clusterSpec.parse({ nodes: {}, ...spec }),
     clusterId: "0123456789abcdef0123456789abcdef",
     isBootstrapped: true,
-    version: "0.8.0",
-    image: "localhost/pika:0.8.0",
+    version: "0.9.0",
+    image: "localhost/pika:0.9.0",
     etcdImage: "localhost/etcd:test",
     clusterDomain: "cluster.local",
     etcdCas: ["a1"],
@@ -92,7 +92,7 @@ describe("the objects of a cluster", () => {
 
   test("nodes run without protected mode, and those of 0.7.0 keep their arguments", () => {
     const textAt = (version: string) => render(childrenOf(blueprintOf({}, { version })));
-    expect(textAt("0.8.0")).toMatch(/--protected-mode\s+- "false"/);
+    expect(textAt("0.9.0")).toMatch(/--protected-mode\s+- "false"/);
     expect(textAt("0.7.0")).not.toContain("protected-mode");
   });
 

@@ -15,7 +15,7 @@ const place = {
   namespace: "team",
   name: "demo",
   spec,
-  version: "0.8.0",
+  version: "0.9.0",
   image: "pika:1",
   clusterDomain: "cluster.local",
 };

@@ -1,5 +1,6 @@
 /** Builds the observed state of a PikaCluster, for tests of the operator's plans and statuses. */
 
+import { THIS_RELEASE } from "../../../node/base/transitions.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
 import type { NodeReply, StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { MoveSummary } from "../../../node/meta/api/moves-api.ts";
@@ -25,8 +26,8 @@ const CREATED = "2026-01-02T03:04:05Z";
 export const NOW_MS = Date.parse("2026-01-02T03:05:00Z");
 
 export const settings: OperatorSettings = {
-  programVersion: "0.8.0",
-  image: "localhost/pika:0.8.0",
+  programVersion: THIS_RELEASE.version,
+  image: `localhost/pika:${THIS_RELEASE.version}`,
   etcdImage: "localhost/etcd:test",
   clusterDomain: "cluster.local",
   nodeOptions,
@@ -39,7 +40,7 @@ export function observe(spec: object = {}, over: Partial<ClusterObservation> = {
     live: {
       metadata: { namespace: "team", name: "demo", uid: "uid-1", generation: 1, creationTimestamp: CREATED },
       spec,
-      status: { clusterID: CLUSTER_ID, version: "0.8.0", observedGeneration: 1 },
+      status: { clusterID: CLUSTER_ID, version: THIS_RELEASE.version, observedGeneration: 1 },
     },
     spec: parsed,
     sets: [],
@@ -190,7 +191,7 @@ export function leads(
     status: {
       clusterId,
       epoch: 7,
-      featureLevel: 8,
+      featureLevel: THIS_RELEASE.featureLevel,
       leader: { id: "m", url: "http://demo-manager-1.demo-manager.team.svc.cluster.local:9230" },
       managers: [],
       nodes,

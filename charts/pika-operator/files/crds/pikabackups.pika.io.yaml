@@ -5,7 +5,7 @@ metadata:
   name: pikabackups.pika.io
   labels:
     app.kubernetes.io/part-of: pika
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 spec:
   group: pika.io
   scope: Namespaced

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: pika
     servicebinding.io/provisioned-service: "true"
-    app.kubernetes.io/version: 0.8.0
+    app.kubernetes.io/version: 0.9.0
 spec:
   group: pika.io
   scope: Namespaced

@@ -10,7 +10,7 @@
 
 import coerce from "semver/functions/coerce.js";
 import isNewer from "semver/functions/gt.js";
-import { hasTransition, PREVIOUS_RELEASE, THIS_RELEASE, type Transition } from "../../../../node/base/transitions.ts";
+import { hasTransition, PREVIOUS_RELEASE, THIS_RELEASE } from "../../../../node/base/transitions.ts";
 import { ENGINE_FIELD } from "../../../api/v1alpha1/cluster/storage-engines.ts";
 import type { ClusterObservation, LiveCluster } from "../../core/cluster-observation.ts";
 import {
@@ -87,7 +87,7 @@ export function findRollingFault(observation: ClusterObservation): Blocker | und
   const refusal = `spec.version: a running cluster cannot go from ${running} to ${version}`;
   const stopped = describeStoppedUpgrade(version);
   if (isTooOld(live)) return fail("VersionTooOld", `${refusal}: ${stopped}`);
-  const gains = (name: Transition): boolean =>
+  const gains = (name: Parameters<typeof hasTransition>[1]): boolean =>
     hasTransition({ version }, name) && !hasTransition({ version: running }, name);
   if (gains("minimumLevel") && isLevelTooLow(live)) {
     const remedy = `wait for level ${PREVIOUS_RELEASE.featureLevel}. If spec.featureLevel held a lower one, raise it while spec.version is ${running}`;

@@ -89,8 +89,8 @@ describe("the peer handshake", () => {
 
   it("opens the link on both sides after four messages", () => {
     const { a, b, said } = talk(dialer(), acceptor());
-    expect(a).toEqual({ kind: "open", peer: B, version: 12 });
-    expect(b).toEqual({ kind: "open", peer: A, version: 12 });
+    expect(a).toEqual({ kind: "open", peer: B, version: 13 });
+    expect(b).toEqual({ kind: "open", peer: A, version: 13 });
     expect(said.map(({ type }) => type)).toEqual([1, 2, 3, 4]);
   });
 

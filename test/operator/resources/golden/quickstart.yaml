@@ -461,7 +461,7 @@ spec:
                     app.kubernetes.io/component: etcd
       initContainers:
         - name: member
-          image: localhost/pika:0.8.0
+          image: localhost/pika:0.9.0
           args:
             - etcd-member
             - --etcd-flags
@@ -647,7 +647,7 @@ spec:
                     app.kubernetes.io/component: manager
       containers:
         - name: manager
-          image: localhost/pika:0.8.0
+          image: localhost/pika:0.9.0
           envFrom:
             - configMapRef:
                 name: demo-manager
@@ -803,7 +803,7 @@ spec:
                     app.kubernetes.io/component: node
       containers:
         - name: node
-          image: localhost/pika:0.8.0
+          image: localhost/pika:0.9.0
           args:
             - node
             - --name

@@ -348,7 +348,7 @@ spec:
                     app.kubernetes.io/component: manager
       containers:
         - name: manager
-          image: localhost/pika:0.8.0
+          image: localhost/pika:0.9.0
           envFrom:
             - configMapRef:
                 name: demo-manager
@@ -526,7 +526,7 @@ spec:
                       - a
       containers:
         - name: node
-          image: localhost/pika:0.8.0
+          image: localhost/pika:0.9.0
           args:
             - node
             - --name
@@ -717,7 +717,7 @@ spec:
                       - b
       containers:
         - name: node
-          image: localhost/pika:0.8.0
+          image: localhost/pika:0.9.0
           args:
             - node
             - --name
