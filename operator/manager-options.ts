@@ -29,7 +29,11 @@ export const managerOptions = {
     default: false,
     help: "etcd belongs to this cluster: replace a member when its volume is lost",
   },
-  dataDir: { kind: "text", default: "", help: "directory of the embedded store, instead of etcd; one manager only" },
+  dataDir: {
+    kind: "directory",
+    default: "",
+    help: "directory of the embedded store, instead of etcd; one manager only",
+  },
   prefix: {
     kind: "text",
     default: "/pika/default/default",

@@ -5,7 +5,7 @@
 
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 
 export function isDiskFull(error: unknown): boolean {
@@ -27,7 +27,7 @@ export function scratchError(error: unknown, directory: string): OperatingError 
  * @param parent "" for the system's temporary directory.
  */
 export function createScratchDirectory(parent: string, restoreId: string): string {
-  const root = parent === "" ? tmpdir() : parent;
+  const root = parent === "" ? tmpdir() : resolve(parent);
   const prefix = `pika-restore-${restoreId}-`;
   try {
     mkdirSync(root, { recursive: true });

@@ -4,6 +4,7 @@ import { hash } from "node:crypto";
 import { readFileSync, rmSync } from "node:fs";
 import { z } from "zod";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
+import { followLinks } from "../../node/base/files/links.ts";
 import { replaceFile } from "../../node/base/files/whole-file.ts";
 import { type WriteCounters, writeCountersSchema } from "./write-counters.ts";
 
@@ -150,7 +151,7 @@ export class Journal {
   }
 
   remove(): void {
-    rmSync(this.path, { force: true });
+    rmSync(followLinks(this.path), { force: true });
   }
 }
 

@@ -4,7 +4,7 @@
  * A disk error is thrown as OperatingError `NotWritten`.
  */
 
-import { lstatSync } from "node:fs";
+import { statSync } from "node:fs";
 import { assert } from "../../node/base/assert.ts";
 import { RdbWriter } from "../../node/base/bytes/rdb-payload.ts";
 import { OperatingError } from "../../node/base/errors.ts";
@@ -26,7 +26,7 @@ export class OutputFile {
   #flushedBytes = 0;
 
   constructor(path: string) {
-    // Accept only a regular file. The final rename would replace a link, a device or a pipe instead of writing to it.
+    // Accept only a regular file. The final rename would replace a device or a pipe instead of writing to it.
     if (path === "" || path === "-" || path.endsWith("/") || isSomethingElse(path)) {
       throw new OperatingError("NotWritten", `'${path}' is not a regular file: name a file such as dump.rdb`);
     }
@@ -142,7 +142,7 @@ export class OutputFile {
 /** Returns whether the path exists and is not a regular file. It ignores errors, because creating the file reports them. */
 function isSomethingElse(path: string): boolean {
   try {
-    return !lstatSync(path).isFile();
+    return !statSync(path).isFile();
   } catch {
     return false;
   }

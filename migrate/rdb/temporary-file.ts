@@ -6,17 +6,21 @@ import { dirname } from "node:path";
 import { promisify } from "node:util";
 import { assert } from "../../node/base/assert.ts";
 import { messageOf, OperatingError } from "../../node/base/errors.ts";
+import { followLinks } from "../../node/base/files/links.ts";
 import { syncDirectory } from "../../node/base/files/whole-file.ts";
 
 export class TemporaryFile {
   readonly path: string;
+  /** The output's path as the user gave it, for messages. */
+  readonly #name: string;
   readonly #finalPath: string;
   readonly #fd: number;
   #isOpen = true;
 
   constructor(path: string) {
-    this.#finalPath = path;
-    this.path = `${path}.${randomBytes(4).toString("hex")}.tmp`;
+    this.#name = path;
+    this.#finalPath = this.#attempt(() => followLinks(path));
+    this.path = `${this.#finalPath}.${randomBytes(4).toString("hex")}.tmp`;
     this.#fd = this.#attempt(() => openSync(this.path, "wx+", 0o600));
   }
 
@@ -73,6 +77,6 @@ export class TemporaryFile {
   }
 
   #failure(cause: unknown): OperatingError {
-    return new OperatingError("NotWritten", `${this.#finalPath} cannot be written: ${messageOf(cause)}`, { cause });
+    return new OperatingError("NotWritten", `${this.#name} cannot be written: ${messageOf(cause)}`, { cause });
   }
 }

@@ -4,6 +4,7 @@
  * Precedence: flag, environment, configuration file, default. Only bin/ reads the environment and passes it in.
  */
 
+import { resolve } from "node:path";
 import { OperatingError } from "./errors.ts";
 import { bareHost } from "./network/host-port.ts";
 import { parseSize, suggestSize } from "./text/sizes.ts";
@@ -18,6 +19,8 @@ export type OptionSpec = OptionBase &
   /** With `isHost`, the text is a host name or an IP address, and brackets around an IPv6 address are removed. */
   (
     | { readonly kind: "text"; readonly default: string; readonly pattern?: RegExp; readonly isHost?: boolean }
+    /** A given path is made absolute, and its `..` is read as by `cd`. It may be empty only if the default is. */
+    | { readonly kind: "directory"; readonly default: string }
     | {
         readonly kind: "choice";
         readonly default: string;
@@ -131,6 +134,10 @@ function readValue(spec: OptionSpec, value: unknown, where: string): unknown {
       if (typeof value === "string" && (spec.pattern?.test(value) ?? true))
         return spec.isHost ? bareHost(value) : value;
       throw invalid(where, `is ${show(value)}; allowed is a text${spec.pattern ? ` like ${spec.pattern.source}` : ""}`);
+    case "directory":
+      if (value !== "") return resolve(String(value));
+      if (spec.default === "") return value;
+      throw invalid(where, "is empty; name a directory, or write . for the current one");
     case "choice":
       if (typeof value === "string" && spec.choices.includes(value)) return value;
       if (typeof value === "string" && spec.removed && Object.hasOwn(spec.removed, value))

@@ -49,6 +49,7 @@ import { join } from "node:path";
 import { assert } from "../base/assert.ts";
 import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import { makeDirectory } from "../base/files/directories.ts";
+import { followLinks } from "../base/files/links.ts";
 import { closeToOthers } from "../base/files/permissions.ts";
 import { readTextIfPresent } from "../base/files/read-file.ts";
 import { replaceFile, syncDirectory } from "../base/files/whole-file.ts";
@@ -123,7 +124,7 @@ export class DataDirectory {
     lock(path);
     try {
       closeToOthers(path, (name) => PRIVATE.includes(name) || name.startsWith("retired-"));
-      for (const name of [DATABASE, NEXT_DATABASE]) finishForcedClose(join(path, name));
+      for (const name of [DATABASE, NEXT_DATABASE]) finishForcedClose(followLinks(join(path, name)));
       finishSettingAside(path);
       const known = readIdentity(path);
       if (known !== undefined) {

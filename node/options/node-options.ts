@@ -64,7 +64,7 @@ export const nodeOptions = {
     pattern: /^[\w.:-]{0,253}$/,
     help: "machine that this node runs on; the replicas of a slot are kept on different machines",
   },
-  dataDir: { kind: "text", default: "data", help: "data directory" },
+  dataDir: { kind: "directory", default: "data", help: "data directory" },
   engine: {
     kind: "choice",
     default: "auto",

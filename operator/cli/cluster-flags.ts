@@ -1,5 +1,6 @@
 /** The flags that select a verb's cluster, and the lookup of that cluster's managers. */
 
+import { normalize } from "node:path";
 import { type Command, Option } from "commander";
 import { OperatingError } from "../../node/base/errors.ts";
 import { DEFAULT_DATA_DIR, listClusters, StateDirectory } from "./local/state-directory.ts";
@@ -33,7 +34,9 @@ export function collect(text: string, previous: readonly string[] = []): readonl
 }
 
 export const dataDir = (): Option =>
-  new Option("--data-dir <dir>", "directory for the data of local clusters").default(DEFAULT_DATA_DIR);
+  new Option("--data-dir <dir>", "directory for the data of local clusters")
+    .default(DEFAULT_DATA_DIR)
+    .argParser((text) => normalize(text));
 export const clusterName = (): Option =>
   new Option("--cluster <name>", "name of a local cluster; required if several are running");
 

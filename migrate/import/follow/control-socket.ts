@@ -11,9 +11,10 @@ import { once } from "node:events";
 import { chmodSync, lstatSync, rmSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { z } from "zod";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
+import { followLinks } from "../../../node/base/files/links.ts";
 
 export const FINISH_REQUEST = `${JSON.stringify({ kind: "finish" })}\n`;
 
@@ -37,7 +38,7 @@ export interface FinishRequest {
 const MAX_PATH_BYTES = 103;
 
 function socketPathOf(stateFile: string): string {
-  const path = `${resolve(stateFile)}.sock`;
+  const path = `${followLinks(stateFile)}.sock`;
   if (Buffer.byteLength(path) <= MAX_PATH_BYTES) return path;
   return join(tmpdir(), `pika-import-${hash("sha256", path).slice(0, 16)}.sock`);
 }

@@ -5,6 +5,7 @@
 
 import type { Clock } from "../../../node/base/clock.ts";
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
+import { quoteWord } from "../../../node/base/text/quote-word.ts";
 import type { Printer } from "../../../operator/redis/patience.ts";
 import { formatKeys, formatNumber, Progress } from "../../../operator/redis/writer/progress.ts";
 import { describeName, type KeyName } from "./core/key-name.ts";
@@ -82,7 +83,7 @@ export class FollowStatus {
     const backlogMs = (waitingCount - delayed.length) * msPerKey;
     if (backlogMs < IN_SYNC_MS && this.#syncedPassCount !== follower.passCount) {
       this.#syncedPassCount = follower.passCount;
-      const flag = stateFile === undefined ? "" : ` --state-file ${stateFile}`;
+      const flag = stateFile === undefined ? "" : ` --state-file ${quoteWord(stateFile)}`;
       output.line(`in sync: stop the writes to the source, then run: pika import finish${flag}`);
     }
     const { finalPassReason } = feed;

@@ -3,7 +3,7 @@
  * /proc does. Its error is also unhelpful when a file is in the way.
  */
 
-import { mkdirSync, statSync } from "node:fs";
+import { lstatSync, mkdirSync, readlinkSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { codeOf, messageOf, OperatingError } from "../errors.ts";
 
@@ -36,8 +36,10 @@ function isDirectory(path: string, level: string): boolean {
   try {
     if (statSync(level).isDirectory()) return true;
   } catch (error) {
-    if (codeOf(error) === "ENOENT") return false;
-    throw refusal(path, error);
+    if (codeOf(error) !== "ENOENT") throw refusal(path, error);
+    if (!lstatSync(level, { throwIfNoEntry: false })?.isSymbolicLink()) return false;
+    // The target is not created, because it may be on a volume that is not mounted.
+    throw refusal(path, new Error(`${level} is a link to ${readlinkSync(level)}, which does not exist`));
   }
   throw refusal(path, new Error(`${level} is not a directory`));
 }

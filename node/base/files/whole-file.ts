@@ -7,18 +7,20 @@
 import { closeSync, fsyncSync, openSync, renameSync, writeFileSync } from "node:fs";
 import { open, rename, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
+import { followLinks } from "./links.ts";
 
 /**
- * Replaces the file's contents atomically and durably.
+ * Replaces the file's contents atomically and durably. If `given` is a link, its target is replaced.
  * @param mode the file's permissions, before the umask.
  */
-export function replaceFile(path: string, text: string, mode = 0o666): void {
+export function replaceFile(given: string, text: string, mode = 0o666): void {
+  const path = followLinks(given);
   writeFileSync(`${path}.new`, text, { mode, flush: true });
   renameSync(`${path}.new`, path);
   syncDirectory(dirname(path));
 }
 
-/** Like `replaceFile`, but does not block the thread. */
+/** Like `replaceFile`, but does not block the thread, and replaces a link itself. */
 export async function replaceFileInBackground(path: string, text: string): Promise<void> {
   await writeFile(`${path}.new`, text, { flush: true });
   await rename(`${path}.new`, path);

@@ -4,7 +4,7 @@
  *
  * The database must be reopened, because RocksDB cannot resume after a compaction has filled the disk.
  * But the addon refuses to close it, or to open its path again. Only `destroy` releases it, and that also deletes the files at
- * its path. So the directory is renamed during that call.
+ * its path. So the directory is renamed during that call. `location` must therefore be the directory itself, and not a link.
  */
 
 import { existsSync, renameSync, rmSync } from "node:fs";

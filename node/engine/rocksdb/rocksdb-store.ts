@@ -8,10 +8,13 @@
  * 2. Batches are committed one at a time. The next batch is prepared while the previous batch is being synced.
  *    After a batch has failed, every write fails until the store is reopened.
  * 3. `close` waits for the reads and writes in flight, and ends all snapshots and iterators.
+ * 4. The addon gets only an absolute path without links. With a relative path that does not exist yet, its second handle would
+ *    open a second database on the same files. With a link, a forced close would rename only the link, and delete the files.
  */
 
 import { assert } from "../../base/assert.ts";
 import type { OperatingError } from "../../base/errors.ts";
+import { followLinks } from "../../base/files/links.ts";
 import { SerialQueue } from "../../base/serial-queue.ts";
 import {
   type CheckStep,
@@ -125,12 +128,13 @@ export class RocksStore implements DiskStore {
     const thread = new StoreThread();
     try {
       await refuseDamagedLog(location);
-      const files = await thread.call("open", [location, tuning, this.#revised ?? allOpenFiles(tuning)]);
+      const path = followLinks(location);
+      const files = await thread.call("open", [path, tuning, this.#revised ?? allOpenFiles(tuning)]);
       const lostBytes = await thread.call("lostBlobBytes", []);
       const lost = { path: "*.blob", reason: `${lostBytes} bytes are gone, so a blob file is missing or truncated` };
       this.damageAtOpen = lostBytes > 0 ? damagedFileError(lost, "opening it", location) : undefined;
       const database = new (loadBinding().Database)();
-      database.open(location, nativeOptions(tuning, files));
+      database.open(path, nativeOptions(tuning, files));
       this.#opening = { thread, database, points: new PointReader(database), files, readCount: 0 };
     } catch (thrown) {
       await thread.stop();

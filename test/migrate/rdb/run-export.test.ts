@@ -1,7 +1,7 @@
 /** Tests that a real redis-server can load exported files, even if the source returns keys twice, changes or fails. */
 
 import { execFile } from "node:child_process";
-import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, readlinkSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { expect, test } from "vitest";
@@ -225,6 +225,14 @@ test("an export announces that it replaces an existing file, and keeps that file
   expect([refused.text, readFileSync(path, "utf8")]).toEqual([expect.stringContaining("NOPERM"), "old"]);
   const replaced = await exportFile(redis.url, path);
   expect([replaced.result, replaced.text]).toEqual([true, expect.stringContaining(`replacing ${path}, 3 B, of 20`)]);
+});
+
+test("an export writes through a link, and keeps the link", async () => {
+  const table = await startTable();
+  const [link, file] = [join(makeFolder(), "latest.rdb"), join(makeFolder(), "my dump.rdb")];
+  symlinkSync(file, link);
+  expect((await exportFile(table.url, link)).result).toBe(true);
+  expect([readlinkSync(link), readFileSync(file, "latin1").slice(0, 5)]).toEqual([file, "REDIS"]);
 });
 
 test("an export refuses a directory, '-', a path in a missing directory, and swapped arguments", async () => {

@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { statSync } from "node:fs";
+import { mkdirSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { blobCompactionBytes } from "../../../../node/engine/rocksdb/blob-files.ts";
@@ -48,6 +48,22 @@ test.runIf(canMount())(
     }
   },
 );
+
+test.runIf(canMount())("closing a database on a full disk keeps its files if its directory is a link", async () => {
+  const disk = new SmallDisk(newLocation(), 24);
+  onTestFinished(() => disk.remove());
+  const link = newLocation();
+  mkdirSync(join(disk.path, "database"));
+  symlinkSync(join(disk.path, "database"), link);
+  const store = await opened(link);
+  await putAll(store, [[keyOf(0), Buffer.from("before")]]);
+  disk.fillTo(0);
+  await expect(putAll(store, entries(100, 1, 8_000_000))).rejects.toMatchObject({ code: "StoreFull" });
+  await store.close();
+  disk.makeRoom();
+  await store.open();
+  expect(store.getSync(keyOf(0))).toEqual(Buffer.from("before"));
+});
 
 test.runIf(canMount())("a compaction that fills the disk fails with StoreFull and loses no data", async () => {
   const disk = new SmallDisk(newLocation(), 32);
