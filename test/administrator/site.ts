@@ -2,9 +2,7 @@
 
 import { mkdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
-import { secretText } from "../support/backup/backup-manifests.ts";
-import { findPortBase } from "../support/processes/local-cluster.ts";
-import { LocalProcesses } from "../support/processes/local-processes.ts";
+import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { PASSWORD } from "./place.ts";
 import { isApproximate, type Setup } from "./setup.ts";
@@ -19,14 +17,12 @@ export const BALLAST = "ballast";
 const START_MS = 150_000;
 
 export class Site {
-  readonly cluster: LocalProcesses;
-  /** The spec of each table, by name. */
-  readonly tables = new Map<string, object>();
+  readonly cluster: LocalClusterProcess;
   /** The tables in `spec.backup.tables`. If the set is empty, the cluster has no backup. */
   readonly archived = new Set<string>();
   readonly #nodeCount: number;
 
-  private constructor(cluster: LocalProcesses, nodeCount: number) {
+  private constructor(cluster: LocalClusterProcess, nodeCount: number) {
     this.cluster = cluster;
     this.#nodeCount = nodeCount;
   }
@@ -35,8 +31,9 @@ export class Site {
   static async start(program: string, setups: readonly Setup[]): Promise<Site> {
     const hasBackup = setups.some((setup) => setup.hasBackup);
     const nodeCount = hasBackup ? 1 : 2;
-    const cluster = new LocalProcesses("demo", await findPortBase(nodeCount));
+    const cluster = await LocalClusterProcess.create("demo", nodeCount);
     cluster.program = program;
+    cluster.secrets.set("login", { password: PASSWORD });
     mkdirSync(join(cluster.dataDir, "bin"));
     symlinkSync(program, join(cluster.dataDir, "bin/pika"));
     symlinkSync(cluster.dataDir, join(cluster.dataDir, ".pika"));
@@ -56,22 +53,18 @@ export class Site {
     throw new Error(`pika up did not become ready:\n${supervisor.lastOutput}`);
   }
 
-  get archiveUrl(): string {
-    return `file://${join(this.cluster.dataDir, "archive")}`;
-  }
-
-  /** Merges the fields into the table's spec, and adds the table if it is new. A field whose value is undefined is removed. */
+  /** Edits a table as the cluster does. A new table gets a password, and a replica on every node. */
   edit(table: string, fields: object): void {
     const usual = { replicas: this.#nodeCount, passwordSecretRef: { name: "login", key: "password" } };
-    this.tables.set(table, { ...usual, ...this.tables.get(table), ...fields });
+    this.cluster.edit(table, { ...usual, ...this.cluster.tables.get(table), ...fields });
   }
 
   /** Writes `cluster.yaml`, and returns its path. */
   write(): string {
-    const backup = this.archived.size > 0 ? { url: this.archiveUrl, tables: [...this.archived] } : undefined;
-    const config = this.tables.has(BALLAST) ? { cacheBytes: SMALL_CACHE_BYTES } : undefined;
-    const spec = { nodes: { replicas: this.#nodeCount, config }, backup };
-    const objects = this.cluster.manifestOf(spec, Object.fromEntries(this.tables));
-    return this.cluster.writeManifest(`${objects}\n${secretText("login", { password: PASSWORD })}`);
+    const { cluster } = this;
+    const backup = this.archived.size > 0 ? { url: cluster.archiveUrl, tables: [...this.archived] } : undefined;
+    const config = cluster.tables.has(BALLAST) ? { cacheBytes: SMALL_CACHE_BYTES } : undefined;
+    cluster.spec = { nodes: { replicas: this.#nodeCount, config }, backup };
+    return cluster.declare();
   }
 }

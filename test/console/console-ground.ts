@@ -24,18 +24,17 @@ export interface Layout {
   readonly tables: Readonly<Record<string, object>>;
 }
 
-function manifestOf({ nodes, nodeConfig, spec, archived, open, tables }: Layout, cluster: LocalClusterProcess): string {
-  const backup = archived ? { backup: { url: cluster.archiveUrl, tables: archived } } : {};
-  const secret = { apiVersion: "v1", kind: "Secret", metadata: { name: "shop" }, stringData: { password: PASSWORD } };
-  const passwordOf = (table: string) =>
-    !open?.includes(table) && { passwordSecretRef: { name: "shop", key: "password" } };
+function declare({ nodes, nodeConfig, spec, archived, open, tables }: Layout, cluster: LocalClusterProcess): string {
+  const backup = archived && { url: cluster.archiveUrl, tables: archived };
   const zones = ["a", "b", "c"].map((name) => ({ name }));
-  const specs = Object.entries(tables).map(([name, table]) => [name, { ...passwordOf(name), ...table }]);
-  const own = cluster.manifestOf(
-    { nodes: { replicas: nodes, zones, config: nodeConfig }, ...backup, ...spec },
-    Object.fromEntries(specs),
-  );
-  return `${JSON.stringify(secret)}\n---\n${own}`;
+  cluster.spec = { nodes: { replicas: nodes, zones, config: nodeConfig }, backup, ...spec };
+  cluster.secrets.set("shop", { password: PASSWORD });
+  for (const [name, table] of Object.entries(tables))
+    cluster.edit(name, {
+      ...(!open?.includes(name) && { passwordSecretRef: { name: "shop", key: "password" } }),
+      ...table,
+    });
+  return cluster.declare();
 }
 
 export class ConsoleGround {
@@ -59,7 +58,7 @@ export class ConsoleGround {
 
   static async start(layout: Layout): Promise<ConsoleGround> {
     const cluster = await LocalClusterProcess.create("shop", layout.nodes);
-    const { code, stdout, stderr } = await cluster.up(cluster.writeManifest(manifestOf(layout, cluster)));
+    const { code, stdout, stderr } = await cluster.up(declare(layout, cluster));
     if (code !== 0) await cluster.remove();
     assert.equal(code, 0, stdout + stderr);
     return new ConsoleGround(cluster);

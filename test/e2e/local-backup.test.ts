@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { clusterText, namedBackupText, secretText, tableText } from "../support/backup/backup-manifests.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import { ProcessCluster } from "../support/processes/process-cluster.ts";
-import type { CommandResult } from "../support/processes/program.ts";
+import { succeed } from "../support/processes/program.ts";
 import { waitFor } from "../support/wait-for.ts";
 
 const PASSWORD = "passwordSecretRef: {name: s, key: k}";
@@ -19,12 +19,6 @@ function writeManifest(...more: readonly string[]): string {
   return cluster.writeManifest(
     [head, secretText("s", { k: "sesame" }), tableText("orders", PASSWORD), ...more].join(""),
   );
-}
-
-async function succeed(command: Promise<CommandResult>): Promise<string> {
-  const { code, stdout, stderr } = await command;
-  expect(code, stderr).toBe(0);
-  return stdout;
 }
 
 function connect(username: string): Redis {

@@ -3,9 +3,8 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { Redis } from "ioredis";
 import { expect, onTestFinished } from "vitest";
-import { secretText } from "../support/backup/backup-manifests.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
-import type { CommandResult } from "../support/processes/program.ts";
+import { succeed } from "../support/processes/program.ts";
 import { eventually } from "../support/wait-for.ts";
 
 const LIMIT_MS = 90_000;
@@ -31,12 +30,6 @@ export interface Settings {
 
 /** A digest of each key's type and value. */
 export type Contents = Record<string, string>;
-
-export async function succeed(command: Promise<CommandResult>): Promise<string> {
-  const { code, stdout, stderr } = await command;
-  expect(code, stdout + stderr).toBe(0);
-  return stdout;
-}
 
 export class BackedUpCluster {
   readonly local: LocalClusterProcess;
@@ -144,8 +137,9 @@ export class BackedUpCluster {
   #writeManifest(changes: Settings): string {
     this.#settings = { ...this.#settings, ...changes };
     const { backup, secret = {}, tables } = this.#settings;
-    const spec = { nodes: { replicas: 1 }, backup: backup && { tables: ["orders"], ...backup } };
-    const text = this.local.manifestOf(spec, { orders: { slots: 4 }, ...tables });
-    return this.local.writeManifest(`${text}\n${secretText("s3", secret)}`);
+    this.local.spec = { nodes: { replicas: 1 }, backup: backup && { tables: ["orders"], ...backup } };
+    for (const [name, table] of Object.entries({ orders: { slots: 4 }, ...tables })) this.local.tables.set(name, table);
+    this.local.secrets.set("s3", secret);
+    return this.local.declare();
   }
 }

@@ -23,11 +23,11 @@ import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test
 import { statusOf } from "../../backup/store/request-failures.ts";
 import { isProxyVariable } from "../../node/base/network/proxy-choice.ts";
 import { TestCa } from "../support/network/certificates.ts";
-import { PIKA, ROOT, run } from "../support/processes/program.ts";
+import { PIKA, ROOT, run, succeed } from "../support/processes/program.ts";
 import { buildPackage } from "../support/runner/built-program.ts";
 import { patchSources } from "../support/runner/source-patches.ts";
 import { eventually, waitFor } from "../support/wait-for.ts";
-import { BackedUpCluster, type Settings, succeed } from "./backed-up-cluster.ts";
+import { BackedUpCluster, type Settings } from "./backed-up-cluster.ts";
 import { hasMinio, type MinioServer, REGION, ROOT_KEYS, startMinio } from "./minio-server.ts";
 import { FORBIDDEN_HOST, hasSquid, PROXIED_HOST, type Squid, startSquid } from "./squid.ts";
 import { roleArnIn, startTokenIssuer, type TokenIssuer } from "./token-issuer.ts";

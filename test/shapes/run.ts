@@ -7,7 +7,6 @@
  * `--megabytes` is the total size of both tables, which Redis must hold in memory. Each node's cache is a twelfth of that.
  */
 
-import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -15,7 +14,7 @@ import { parseAllDocuments } from "yaml";
 import { parsePositive } from "../bench/harness/flags.ts";
 import { RespClient } from "../support/clients/resp-client.ts";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
-import { type CommandResult, ROOT } from "../support/processes/program.ts";
+import { ROOT, succeed } from "../support/processes/program.ts";
 import { verifyTable } from "../support/processes/verify-table.ts";
 import { RedisServer } from "../support/redis/redis-server.ts";
 import { waitFor } from "../support/wait-for.ts";
@@ -33,10 +32,6 @@ const redis = await RedisServer.start();
 const mirror = new MirroredTables({ tables: TABLES, megabytes, connect, redis });
 const { timeoutMs } = mirror;
 let connectionCount = 0;
-
-function check({ code, stdout, stderr }: CommandResult): void {
-  assert.equal(code, 0, stdout + stderr);
-}
 
 function writeQuickstart(replicas: number): string {
   const objects = parseAllDocuments(readFileSync(join(ROOT, "examples/quickstart.yaml"), "utf8")).map((one) =>
@@ -66,7 +61,7 @@ async function failOver(): Promise<void> {
 }
 
 async function scaleOut(): Promise<void> {
-  check(await cluster.apply(writeQuickstart(NODE_COUNT + 1)));
+  await succeed(cluster.apply(writeQuickstart(NODE_COUNT + 1)));
   const isSpread = async () =>
     (await cluster.holdersOf("orders")).flat().includes(NODE_COUNT) &&
     (await cluster.status()).stdout.includes("the replicas are spread evenly");
@@ -85,11 +80,11 @@ function rejectOnSignal(): Promise<never> {
 }
 
 async function main(): Promise<void> {
-  check(await cluster.up(writeQuickstart(NODE_COUNT)));
+  await succeed(cluster.up(writeQuickstart(NODE_COUNT)));
   mirror.report(`the nodes have caches of ${Math.round(cacheBytes / 1e6)} MB`);
   await mirror.fill();
   await mirror.writeDuring([failOver, scaleOut]);
-  for (const table of TABLES) check(await verifyTable(cluster, table));
+  for (const table of TABLES) await succeed(verifyTable(cluster, table));
   mirror.report("the tables pass pika verify");
   await mirror.compare();
 }

@@ -117,7 +117,7 @@ async function addStandby(world: World, dice: Dice): Promise<void> {
   // Creating a backup waits until the archive has the current table, and not just an earlier table of the same name.
   await backUp(world, source);
   const keyCount = source.isApproximate ? "Approximate" : undefined;
-  await apply(world, name, { replicaOf: { url: world.site.archiveUrl, table: source.name }, keyCount });
+  await apply(world, name, { replicaOf: { url: world.site.cluster.archiveUrl, table: source.name }, keyCount });
   world.standby = { name, source, isCutOff: false, isPromoted: false };
 }
 
@@ -140,7 +140,7 @@ async function promote(world: World, dice: Dice): Promise<void> {
   if (isPlanned) demandSuccess(code);
   if (code !== 0 && code !== 3) return;
   standby.isPromoted = true;
-  const place = await world.addPlace({ name, kind: "table", settings: { ...world.site.tables.get(name) } });
+  const place = await world.addPlace({ name, kind: "table", settings: { ...world.site.cluster.tables.get(name) } });
   if (code === 0) await demandMoment(place, moment);
   if (way === "switch") await apply(world, source.name, { readOnly: undefined });
 }

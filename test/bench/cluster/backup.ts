@@ -1,13 +1,12 @@
 /** Measures backup and restore against a real S3 server: throughput, the lag of the newest restorable moment, and memory. */
 
 import { randomBytes } from "node:crypto";
-import { readFileSync } from "node:fs";
 import { assert } from "../../../node/base/assert.ts";
 import { startS3Server } from "../../support/backup/s3-server.ts";
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { LocalClusterProcess } from "../../support/processes/local-cluster.ts";
 import { formatJudgement, type Judged } from "../harness/judgement.ts";
-import { cpuSecondsOf, pause } from "../harness/server-process.ts";
+import { cpuSecondsOf, pause, peakBytesOf } from "../harness/server-process.ts";
 import { rowOf, tableOf, until } from "./moves.ts";
 
 export const VALUE_BYTES = 1000;
@@ -107,7 +106,7 @@ async function measure(gigabytes: number): Promise<Measured> {
     const loadRate = rateSince(loadFromMs, (written - keyCount) * VALUE_BYTES);
     const named = await cluster.pika("backup", "create", "end", "--wait");
     assert(named.code === 0, named.stderr);
-    const archiverMib = Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${archiver}/status`, "utf8"))?.[1]) / 1024;
+    const archiverMib = peakBytesOf(archiver) / 2 ** 20;
 
     const restoreFromMs = performance.now();
     const restore = { table: "default", backup: "end" };

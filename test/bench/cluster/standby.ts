@@ -2,15 +2,14 @@
  * Measures a standby against a real S3 server: its initial sync compared with a restore, its lag under writes, and its promotion.
  */
 
-import { readFileSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { assert } from "../../../node/base/assert.ts";
-import type { StandbyStatus } from "../../../node/meta/api/standby-api.ts";
 import { startS3Server } from "../../support/backup/s3-server.ts";
 import { RespClient } from "../../support/clients/resp-client.ts";
 import { LocalClusterProcess } from "../../support/processes/local-cluster.ts";
+import { succeed } from "../../support/processes/program.ts";
 import { formatJudgement, type Judged } from "../harness/judgement.ts";
-import { cpuSecondsOf, pause } from "../harness/server-process.ts";
+import { cpuSecondsOf, pause, peakBytesOf } from "../harness/server-process.ts";
 import { compare, isRestored, VALUE_BYTES, write, writeManifest } from "./backup.ts";
 import { rowOf, tableOf, until } from "./moves.ts";
 
@@ -86,7 +85,7 @@ async function measure(gigabytes: number) {
     rmSync(join(second.dataDir, second.cluster), { recursive: true });
     const fillRate = await timeFill(
       { replicaOf: source },
-      async () => (await standbyOf(second))?.state === "Following",
+      async () => (await second.standbyOf("clone"))?.state === "Following",
     );
     await untilIdle(second);
 
@@ -95,7 +94,7 @@ async function measure(gigabytes: number) {
     const pids = ["node-0", "replicator-clone"].map((name) => second.pidOf(name) as number);
     const cpuSeconds = () => pids.reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
     const askArchive = async () => (await primary.ask()).backup?.restorableUntilMs;
-    const askStandby = async () => (await standbyOf(second))?.reachedMs;
+    const askStandby = async () => (await second.standbyOf("clone"))?.reachedMs;
 
     await setDelay(DELAY_MS / 1000);
     const appliedFromMs = performance.now() + DELAY_MS;
@@ -108,7 +107,7 @@ async function measure(gigabytes: number) {
     await setDelay(0);
     await untilIdle(second);
     const [, sharedLag] = await Promise.all([writeSteadily(primary, keyCount), watchLag(askStandby)]);
-    const replicatorMib = Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${pids[1]}/status`, "utf8"))?.[1]) / 1024;
+    const replicatorMib = peakBytesOf(pids[1] as number) / 2 ** 20;
     const promotionSeconds = await timePromotion(primary, second);
     await compare([primary, second], keyCount);
     const lags = { archiveLag, standbyLag, sharedLag };
@@ -117,16 +116,6 @@ async function measure(gigabytes: number) {
     await Promise.all([primary.remove(), second.remove()]);
     await s3.stop();
   }
-}
-
-async function succeed(running: ReturnType<LocalClusterProcess["pika"]>): Promise<void> {
-  const { code, stdout, stderr } = await running;
-  assert(code === 0, stdout + stderr);
-}
-
-async function standbyOf(cluster: LocalClusterProcess): Promise<StandbyStatus | undefined> {
-  const manager = cluster.connect();
-  return (await manager.table("clone").finally(() => manager.close())).standby;
 }
 
 /** Waits for the compactions of the previous step to finish. */

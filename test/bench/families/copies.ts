@@ -5,9 +5,9 @@
 
 import { join } from "node:path";
 import { assert } from "../../../node/base/assert.ts";
-import { type CommandResult, run } from "../../support/processes/program.ts";
+import { type CommandResult, run, succeed } from "../../support/processes/program.ts";
 import { waitFor } from "../../support/wait-for.ts";
-import { type BenchCluster, check } from "../harness/bench-cluster.ts";
+import type { BenchCluster } from "../harness/bench-cluster.ts";
 import { REDIS, ServerProcess } from "../harness/server-process.ts";
 import { untilIdle } from "../harness/stall-probe.ts";
 import { mixedData } from "./cases.ts";
@@ -46,7 +46,7 @@ async function compareAtSize(cluster: BenchCluster, redis: ServerProcess, keyCou
   const pids = cluster.nodes.map(({ pid }) => pid);
   const time = async (command: () => Promise<CommandResult>): Promise<Cost> => {
     await untilIdle(cluster.nodes);
-    return await costOf(pids, async () => check(await command()));
+    return await costOf(pids, async () => await succeed(command()));
   };
   const timeFill = async (command: () => Promise<CommandResult>): Promise<Cost> => {
     const cost = await time(command);
@@ -67,7 +67,7 @@ async function compareAtSize(cluster: BenchCluster, redis: ServerProcess, keyCou
   const archived = await cluster.withBackup(async (local) => {
     const backup = await costOf(pids, async () => {
       await waitFor(async () => (await local.ask()).backup?.tables.length, { timeoutMs: 60_000, what: "the archiver" });
-      check(await local.pika("backup", "create", `keys-${keyCount}`, "--wait"));
+      await succeed(local.pika("backup", "create", `keys-${keyCount}`, "--wait"));
     });
     const archiverMs = threadsCpuMsOf([local.pidOf("archiver") ?? Number.NaN]);
     const restore = await timeFill(() =>

@@ -10,7 +10,7 @@ import { hasTransition } from "../../../node/base/transitions.ts";
 import type { TableQuota } from "../../../node/meta/tables/table-quota.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
 import { findPortBase, LocalClusterProcess } from "../../support/processes/local-cluster.ts";
-import type { CommandResult } from "../../support/processes/program.ts";
+import { succeed } from "../../support/processes/program.ts";
 import { guardCluster } from "./cluster-guard.ts";
 import { ROOT } from "./server-process.ts";
 
@@ -80,7 +80,7 @@ export class BenchCluster {
     this.#local = local;
     local.program = this.program;
     mkdirSync(local.dataDir, { recursive: true });
-    check(await local.up(local.write("cluster.yaml", manifestOf(local, this.#shape))));
+    await succeed(local.up(local.write("cluster.yaml", manifestOf(local, this.#shape))));
     this.managerPid = local.pidOf("manager-0") ?? Number.NaN;
     this.nodes = local.record.nodes.map(({ name, clientPort }, index) => ({
       name,
@@ -119,7 +119,7 @@ export class BenchCluster {
 
   /** Stops all processes but keeps their data, so that `start` can restart the cluster. */
   async stop(): Promise<void> {
-    check(await this.#started.down());
+    await succeed(this.#started.down());
   }
 
   /** Counts the peer links that have closed so far, from the log lines of the nodes that accepted them. */
@@ -140,8 +140,4 @@ export class BenchCluster {
   get #started(): LocalClusterProcess {
     return present(this.#local, "a start of the cluster");
   }
-}
-
-export function check({ code, stdout, stderr }: CommandResult): void {
-  if (code !== 0) throw new Error(`pika exited with ${code}: ${stdout}${stderr}`);
 }

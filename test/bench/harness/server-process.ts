@@ -12,6 +12,7 @@ import { pathToFileURL } from "node:url";
 import { delay, SystemClock } from "../../../node/base/clock.ts";
 import { readVolumeVariable, Volume } from "../../support/cloud/volume.ts";
 import { findPortBase } from "../../support/processes/local-cluster.ts";
+import type { PikaProcess } from "../../support/processes/pika-process.ts";
 import { trackLogs } from "../../support/runner/process-logs.ts";
 
 export const ROOT = join(import.meta.dirname, "../../..");
@@ -177,6 +178,24 @@ export class ServerProcess {
 export function rssAnonBytesOf(pid: number): number {
   const match = /^RssAnon:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"));
   return Number(match?.[1] ?? Number.NaN) * 1024;
+}
+
+/** Returns the peak resident memory (VmHWM) of a process so far, or 0 if it has exited. */
+export function peakBytesOf(pid: number): number {
+  try {
+    return 1024 * Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? 0);
+  } catch {
+    return 0;
+  }
+}
+
+/** Waits for the process to end, and returns its peak memory. @throws Error unless it exits with 0. */
+export async function measurePeakBytes(child: PikaProcess): Promise<number> {
+  let peakBytes = 0;
+  for (; !child.hasEnded; await pause(POLL_MS)) peakBytes = Math.max(peakBytes, peakBytesOf(child.pid));
+  const code = await child.ended();
+  if (code !== 0) throw new Error(`pika ended with ${code}:\n${child.lastOutput}`);
+  return peakBytes;
 }
 
 /** Returns the CPU seconds that all threads of a process have used so far. */

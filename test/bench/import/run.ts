@@ -11,11 +11,20 @@ import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { RespClient } from "../../support/clients/resp-client.ts";
+import { PikaProcess } from "../../support/processes/pika-process.ts";
+import { run, succeed } from "../../support/processes/program.ts";
 import { say } from "../../support/say.ts";
 import { printJudgement } from "../harness/judgement.ts";
-import { pause, pikaNode, REDIS, ROOT, ServerProcess } from "../harness/server-process.ts";
+import {
+  cpuSecondsOf,
+  measurePeakBytes,
+  pause,
+  pikaNode,
+  REDIS,
+  ROOT,
+  ServerProcess,
+} from "../harness/server-process.ts";
 import { formatSpread, spreadOf } from "../harness/statistics.ts";
-import { ImportProcess } from "./import-process.ts";
 import { compareEnds, fill, WriteLoad } from "./live-source.ts";
 
 interface Source {
@@ -30,7 +39,7 @@ interface Round {
   readonly node: ServerProcess;
   readonly target: RespClient;
   readonly load: WriteLoad;
-  readonly importer: ImportProcess;
+  readonly importer: PikaProcess;
   readonly stateFile: string;
 }
 
@@ -42,6 +51,8 @@ interface Followed {
 
 /** How long the writes continue after the import has caught up. */
 const FOLLOW_MS = 3000;
+const PATIENCE_MS = 600_000;
+const POLL_MS = 20;
 const USAGE = "usage: node test/bench/import/run.ts CHECKOUT [--keys 5000000] [--writes 5000] [--rounds 3]";
 
 const { values, positionals } = parseArgs({
@@ -85,11 +96,13 @@ async function withRound<Result>(
   const stateFile = join(node.directory, "state.json");
   const urls = [source.server, node].map(({ port }) => `redis://127.0.0.1:${port}`);
   load.start(source.server.port, writesPerSecond);
-  const importer = new ImportProcess(root, [...urls, ...flags, "--state-file", stateFile]);
+  const importer = new PikaProcess(["import", ...urls, ...flags, "--state-file", stateFile], {
+    program: [join(root, "bin/pika")],
+  });
   try {
     return await work({ source, node, target: await RespClient.connect(node.port), load, importer, stateFile });
   } finally {
-    await importer.kill();
+    await importer.stop("SIGKILL");
     await node.kill("SIGKILL");
     await node.remove();
     await load.stop();
@@ -98,11 +111,14 @@ async function withRound<Result>(
 
 /** Returns the copy's keys per second, timed from the import's "target: " line until the target has all the filled keys. */
 async function measureCopy(name: string, { source, node, target, importer }: Round): Promise<number> {
-  await importer.waitUntil(() => importer.text.includes("target: "));
-  const readCpu = () => [importer, source.server, node].map((one) => one.cpuSeconds());
+  await importer.says("target: ", PATIENCE_MS);
+  const readCpu = () => [importer, source.server, node].map((one) => cpuSecondsOf(one.pid));
   const before = readCpu();
   const startMs = performance.now();
-  await importer.waitUntil(async () => Number(await target.ask("DBSIZE")) >= source.keyCount);
+  while (Number(await target.ask("DBSIZE")) < source.keyCount) {
+    if (importer.hasEnded) throw new Error(`the import ended too early:\n${importer.lastOutput}`);
+    await pause(POLL_MS);
+  }
   const keysPerSecond = (1000 * source.keyCount) / (performance.now() - startMs);
   const cpu = readCpu().map((seconds, at) => ((1e6 * (seconds - (before[at] ?? 0))) / source.keyCount).toFixed(1));
   const costs = `µs of CPU a key: import ${cpu[0]}, source ${cpu[1]}, node ${cpu[2]}`;
@@ -119,21 +135,20 @@ function measureFollow(source: Source): Promise<Followed> {
   return withRound(source, { root: ROOT, flags: ["--follow"] }, async (round) => {
     const { importer, load, target, stateFile } = round;
     const keysPerSecond = await measureCopy("--follow", round);
-    await importer.waitUntil(() => importer.text.includes("in sync: "));
+    await importer.says("in sync: ", PATIENCE_MS);
     await pause(FOLLOW_MS);
     const reachedWrites = await load.stop();
     const lastWriteMs = performance.now();
-    const ended = importer.waitForSuccess();
-    const finished = new ImportProcess(ROOT, ["finish", "--state-file", stateFile]).waitForSuccess();
-    const [endMs] = await Promise.all([finished.then(() => performance.now()), ended]);
+    const ended = measurePeakBytes(importer);
+    const finished = succeed(run(join(ROOT, "bin/pika"), ["import", "finish", "--state-file", stateFile]));
+    const [endMs, peakBytes] = await Promise.all([finished.then(() => performance.now()), ended]);
     const pauseSeconds = (endMs - lastWriteMs) / 1000;
     const comparedCount = await compareEnds([source.client, target], source.keyCount, load.recent);
-    const { peakBytes } = importer;
     const figures = [
       `${formatCount(reachedWrites)} writes/s`,
       `pause ${pauseSeconds.toFixed(2)} s`,
       `peak memory ${formatCount(peakBytes / 2 ** 20)} MiB`,
-      `full passes: ${importer.text.match(/^full pass \d+: /gm)?.length}`,
+      `full passes: ${importer.output.match(/^full pass \d+: /gm)?.length}`,
       `the key count and ${formatCount(comparedCount)} keys are equal`,
     ];
     say(`  ${figures.join("; ")}`);

@@ -5,19 +5,17 @@
  *   node test/bench/node/rdb-import.ts MEGABYTES [--export]
  */
 
-import { spawn } from "node:child_process";
 import { randomFillSync } from "node:crypto";
-import { once } from "node:events";
-import { closeSync, openSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { closeSync, openSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { crc64 } from "../../../node/base/bytes/crc64.ts";
 import { RDB_TYPE, RdbWriter } from "../../../node/base/bytes/rdb-payload.ts";
-import { every, SystemClock } from "../../../node/base/clock.ts";
-import { pikaNode, ROOT, ServerProcess } from "../harness/server-process.ts";
+import { SystemClock } from "../../../node/base/clock.ts";
+import { PikaProcess } from "../../support/processes/pika-process.ts";
+import { measurePeakBytes, pikaNode, ServerProcess } from "../harness/server-process.ts";
 
 const VALUE_BYTES = 1000;
 const BATCH_KEYS = 1000;
-const SAMPLE_MS = 50;
 const clock = new SystemClock();
 
 /** Writes an RDB file of at least `sizeBytes`, and returns the number of keys in it. */
@@ -52,26 +50,10 @@ function writeFile(path: string, sizeBytes: number): number {
   return keyCount;
 }
 
-/** Returns the process's peak resident memory so far, or 0 if it has exited. */
-function peakBytesOf(pid: number | undefined): number {
-  try {
-    return 1024 * Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? 0);
-  } catch {
-    return 0;
-  }
-}
-
-/** Runs a `pika` subcommand with its output redirected to stderr, and prints its throughput and peak memory. */
+/** Runs a `pika` subcommand, and prints its throughput and peak memory. */
 async function measure(args: readonly string[], file: { path: string; keyCount: number }): Promise<void> {
   const startMs = clock.monotonicMs();
-  const child = spawn(join(ROOT, "bin/pika"), args, { stdio: ["ignore", 2, 2] });
-  let peakBytes = 0;
-  const sampler = every(clock, SAMPLE_MS, () => {
-    peakBytes = Math.max(peakBytes, peakBytesOf(child.pid));
-  });
-  const [code] = await once(child, "exit");
-  sampler.cancel();
-  if (code !== 0) throw new Error(`pika ${args[0]} exited with ${code}`);
+  const peakBytes = await measurePeakBytes(new PikaProcess(args));
   const seconds = (clock.monotonicMs() - startMs) / 1000;
   const megabytes = statSync(file.path).size / 1e6;
   const rates = `${(megabytes / seconds).toFixed(1)} MB/s, ${Math.round(file.keyCount / seconds)} keys/s`;

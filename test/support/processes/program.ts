@@ -1,5 +1,6 @@
 /** Locates the program under test, and runs commands to completion. */
 
+import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -29,4 +30,11 @@ export async function run(command: string, args: readonly string[], cwd = ROOT):
     const failed = error as { code?: number; stdout?: string; stderr?: string };
     return { code: Number(failed.code ?? -1), stdout: failed.stdout ?? "", stderr: failed.stderr ?? String(error) };
   }
+}
+
+/** Returns the command's standard output. @throws AssertionError with its output, unless it exits with 0. */
+export async function succeed(command: CommandResult | Promise<CommandResult>): Promise<string> {
+  const { code, stdout, stderr } = await command;
+  assert.equal(code, 0, `the command exited with ${code}:\n${stdout}${stderr}`);
+  return stdout;
 }
