@@ -20,7 +20,6 @@ import type { Logger } from "./base/log.ts";
 import type { Prng } from "./base/prng.ts";
 import { SerialQueue } from "./base/serial-queue.ts";
 import { TimeAccount } from "./base/time/time-account.ts";
-import { hasTransition } from "./base/transitions.ts";
 import { Binlog } from "./binlog/binlog.ts";
 import type { FileSystem } from "./binlog/file-system.ts";
 import { isBehind } from "./binlog/local-record.ts";
@@ -189,9 +188,7 @@ export class DataPlane implements Service {
       isServed: (space) => this.executors.isServed(space.table as TableId, space.slot),
       isHeldUp: (space) => this.executors.find(space.table as TableId, space.slot)?.isHeldUp === true,
       needsOldValues: (space) => this.executors.needsOldValues(space.table as TableId, space.slot),
-      mayKeepExpiryEntries: ({ table }) =>
-        hasTransition({ featureLevel: options.level() }, "keptExpiryEntries") &&
-        options.evictsByExpiry?.(table as TableId) !== true,
+      mayKeepExpiryEntries: ({ table }) => options.evictsByExpiry?.(table as TableId) !== true,
       onStubMismatch: ({ table, slot }) => deps.logger.error({ table, slot }, STUB_MISMATCH),
     });
   }

@@ -7,7 +7,6 @@ import { z } from "zod";
 import { ByteReader } from "../../node/base/bytes/byte-reader.ts";
 import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { codeOf, messageOf } from "../../node/base/errors.ts";
-import { hasTransition } from "../../node/base/transitions.ts";
 import { backupNameSchema } from "../../node/meta/api/backup-api.ts";
 import { MAX_FEATURE_LEVEL } from "../../node/meta/protocol-version.ts";
 import {
@@ -219,9 +218,7 @@ function decode<T>(layout: Layout<T>, plain: StoredObject): T {
  * @param body the log entries of `header.runs`. Each is a u32 length followed by the entry (docs/formats/binlog.md).
  */
 export function packLog(header: LogHeader, body: Buffer, level: number = MAX_FEATURE_LEVEL): Promise<Buffer> {
-  const isRecording = hasTransition({ featureLevel: level }, "recordedUploadTimes");
-  const written = isRecording ? header : { ...header, previousUpload: undefined };
-  return packContainer("log", { header: encode(LOG_HEADER, written), body }, level);
+  return packContainer("log", { header: encode(LOG_HEADER, header), body }, level);
 }
 
 /** Decodes a log object's header. Needs the object's bytes only up to `headerEndOf`. */

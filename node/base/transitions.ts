@@ -30,32 +30,18 @@ export type Transition = (typeof TRANSITIONS)[number]["name"];
 /** A cluster by its feature level, a peer link by its protocol version, or an image by its semantic version. */
 export type Party = Pick<Release, "featureLevel"> | Pick<Release, "peerProtocol"> | Pick<Release, "version">;
 
-/**
- * Whether the party has the transition. A pre-release has the transitions of its release.
- * The name does not affect the result, because all rows belong to this release. It ties the caller to a row.
- */
-export function hasTransition(party: Party, name: Transition | (typeof EXPIRED)[number]): boolean {
-  const release = (EXPIRED as readonly string[]).includes(name) ? PREVIOUS_RELEASE : THIS_RELEASE;
-  if ("featureLevel" in party) return party.featureLevel >= release.featureLevel;
-  if ("peerProtocol" in party) return party.peerProtocol >= release.peerProtocol;
-  return isAtLeast(party.version, `${release.version}-0`);
+/** Returns the one of the two releases that the party counts as. A pre-release counts as its release. */
+export function matchRelease(party: Party): Release {
+  const pick = (isThis: boolean): Release => (isThis ? THIS_RELEASE : PREVIOUS_RELEASE);
+  if ("featureLevel" in party) return pick(party.featureLevel >= THIS_RELEASE.featureLevel);
+  if ("peerProtocol" in party) return pick(party.peerProtocol >= THIS_RELEASE.peerProtocol);
+  return pick(isAtLeast(party.version, `${THIS_RELEASE.version}-0`));
 }
 
-/** The transitions of 0.8.0 whose old behaviour has not been deleted yet. Do not ask for them in new code. */
-const EXPIRED = [
-  "statusWithoutNotes",
-  "minimumLevel",
-  "onlyRocksDb",
-  "refusalWithoutReadOnlyHeader",
-  "refusalWithFoundCluster",
-  "heartbeatWithoutGrant",
-  "eventsWithoutIsStored",
-  "archiveCheckByDefault",
-  "synchronousTables",
-  "replacementByDefault",
-  "declaredAccess",
-  "restoreFollowsLeaders",
-  "movesAwaitArchiver",
-  "recordedUploadTimes",
-  "keptExpiryEntries",
-] as const;
+/**
+ * Whether the party has the transition.
+ * The name does not affect the result, because all rows belong to this release. It ties the caller to a row.
+ */
+export function hasTransition(party: Party, _name: Transition): boolean {
+  return matchRelease(party) === THIS_RELEASE;
+}

@@ -3,7 +3,6 @@
 import type { Clock } from "../base/clock.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
-import { isLoopback } from "../base/network/host-port.ts";
 import type { Calls } from "../calls/calls.ts";
 import { CommandRegistry, dataCommands } from "../commands/registry.ts";
 import type { UserStore } from "../meta/tables/user-store.ts";
@@ -143,7 +142,6 @@ export class ClientServer implements Service {
   readonly #switches: MasterSwitches;
   /** TLS handshakes that failed, were given up or took too long. */
   #failedHandshakes = 0;
-  readonly #isOnLoopback: boolean;
   #userStore: UserStore | undefined;
 
   constructor(options: ClientServerOptions, deps: ClientServerDeps) {
@@ -152,7 +150,6 @@ export class ClientServer implements Service {
     const { turn, backlog } = calls;
     this.scripting = calls.scripting;
     this.tables = calls.tables;
-    this.#isOnLoopback = isLoopback(options.host);
     const pause = new ClientPause(clock);
     this.slowLog = new SlowLog(clock);
     this.statistics = new Statistics(clock, this.slowLog);
@@ -340,11 +337,6 @@ export class ClientServer implements Service {
   /** The client port in use, once started. */
   get port(): number {
     return this.#listener.port;
-  }
-
-  /** Whether the node is in protected mode, and listens where remote clients can reach it. */
-  get mayRefuseRemoteClients(): boolean {
-    return this.tables.isProtected && !this.#isOnLoopback;
   }
 
   get tlsCounts(): { readonly plainClients: number; readonly failedHandshakes: number } {

@@ -198,7 +198,6 @@ export class NodeReporter implements NodeReport {
       opsPerSecond: Math.max(0, server()?.statistics.commandsPerSecond ?? 0),
       executedPerSecond: this.#executed.measure(countExecuted(data, server()), clock.monotonicMs()),
       connectedClients: server()?.clients.count ?? 0,
-      ...(server()?.mayRefuseRemoteClients && { isProtected: true }),
       memoryBytes: measureMemory().rss,
       // Round the limit down. A share of the machine's memory can be fractional, and a manager would then refuse the heartbeat.
       ...(limitBytes && { memory: { usedBytes: measureAnonymousBytes(), limitBytes: Math.floor(limitBytes) } }),

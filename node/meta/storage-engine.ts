@@ -2,7 +2,7 @@
 
 import type { IndexReport } from "./reports/index-report.ts";
 
-/** Nodes use RocksDB. LevelDB is the engine of a directory that awaits its conversion, or of a node of 0.7.0. */
+/** Nodes use RocksDB. LevelDB is the engine of a directory that awaits its conversion. */
 export const STORAGE_ENGINES = ["RocksDB", "LevelDB"] as const;
 export type StorageEngine = (typeof STORAGE_ENGINES)[number];
 

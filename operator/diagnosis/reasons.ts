@@ -430,13 +430,6 @@ const ROWS = {
     manual: "operations/troubleshoot.md#pikamovesblocked",
     meaning: "A move has failed, was cancelled or waits for a node.",
   },
-  EngineBlocked: {
-    severity: "warning",
-    about: "node",
-    condition: "EngineApplied",
-    manual: "operations/troubleshoot.md#a-change-does-not-finish",
-    meaning: "A node of 0.7.0 kept its storage engine, for example for lack of disk space.",
-  },
   ArchiveDamaged: {
     severity: "warning",
     about: "cluster",
@@ -520,13 +513,6 @@ const ROWS = {
   },
 
   // The following reasons are about risks and reminders.
-  AccessUndeclared: {
-    severity: "warning",
-    about: "table",
-    manual: "operations/users.md#tables-without-a-password",
-    meaning:
-      "Feature level 8 waits, because nodes in protected mode would then refuse the remote clients of a table that has neither a password nor `access: Open`.",
-  },
   TooManyNodes: {
     severity: "warning",
     about: "cluster",
@@ -643,13 +629,6 @@ const ROWS = {
     about: "cluster",
     manual: "operations/backup.md#when-something-fails",
     meaning: "A further problem of the backup, a gap in the archive, a second archiver or paused retention.",
-  },
-  OlderEngine: {
-    severity: "info",
-    about: "cluster",
-    condition: "EngineRecommended",
-    manual: "operations/storage-engines.md",
-    meaning: "Some nodes of 0.7.0 use LevelDB, and `nodes.storage.engine` is unset.",
   },
   ReadAheadTooLarge: {
     severity: "info",

@@ -243,7 +243,6 @@ export class LeaderSession {
       archiverLevel: () => this.backups.archiverLevel,
       managerLevels: deps.managerLevels,
       isHealthy: (state) => this.storeFault === undefined && this.unheard.length === 0 && this.#isWhole(state),
-      loadOf: (node) => this.heartbeats.of(node)?.load,
     });
   }
 
@@ -300,6 +299,8 @@ export class LeaderSession {
   async load(clusterId: ClusterId, isRebuilding?: true): Promise<void> {
     const { settings } = await this.#executor.load({ clusterId, nowMs: this.#deps.clock.wallMs(), isRebuilding });
     if (needsMigration(settings)) {
+      // The marks can take several transactions. No topology is published before the level has risen.
+      await this.#executor.mutateUnguarded(markProtected);
       const { featureLevel } = (await this.#executor.mutateUnguarded(migrate)).settings;
       this.#deps.logger.warn(
         { from: settings.featureLevel, to: featureLevel },

@@ -1,14 +1,12 @@
 /**
  * Raises the cluster's feature level once every process supports a higher level and the cluster has been healthy for a while.
  * Until then, a failed upgrade can be rolled back. The timer is in memory only, so a new leader restarts it.
- * The level also waits while it would lock out the remote clients of a table without a password.
  * A new cluster has nothing to roll back, so its first spec raises the level at once.
  */
 
 import type { PutClusterRequest } from "../../node/meta/api/manager-api.ts";
 import type { ClusterState } from "./core/cluster-state.ts";
 import { commonLevel, reachableLevel, withLevel } from "./core/feature-level.ts";
-import { type LoadOf, listLevelBlockers } from "./tables/core/protected-tables.ts";
 
 /** How long the cluster must be continuously healthy before the level is raised, which cannot be undone. */
 const HEALTHY_BEFORE_RAISE_MS = 10 * 60 * 1000;
@@ -24,8 +22,6 @@ export interface LevelRaiserDeps {
   readonly archiverLevel: () => number;
   /** Whether all nodes and replicas are healthy. Called only while the level could rise. */
   readonly isHealthy: (state: ClusterState) => boolean;
-  /** Returns a node's last report. */
-  readonly loadOf: LoadOf;
 }
 
 export class LevelRaiser {
@@ -44,8 +40,7 @@ export class LevelRaiser {
       return state;
     }
     this.#healthySinceMs ??= nowMs;
-    if (nowMs - this.#healthySinceMs < HEALTHY_BEFORE_RAISE_MS) return state;
-    return listLevelBlockers(state, this.#deps.loadOf).length > 0 ? state : withLevel(state, level);
+    return nowMs - this.#healthySinceMs < HEALTHY_BEFORE_RAISE_MS ? state : withLevel(state, level);
   }
 
   /**

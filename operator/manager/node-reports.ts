@@ -3,7 +3,6 @@
 import type { Clock } from "../../node/base/clock.ts";
 import { messageOf } from "../../node/base/errors.ts";
 import type { Logger } from "../../node/base/log.ts";
-import { hasTransition } from "../../node/base/transitions.ts";
 import type {
   HeartbeatReply,
   HeartbeatRequest,
@@ -175,7 +174,6 @@ export class NodeReports {
       ...(downPeers.length > 0 && { downPeers }),
       ...(peerDisks && { peerDisks }),
       ...(warmings.length > 0 && { warmings: [...warmings] }),
-      ...(!hasTransition(state.settings, "heartbeatWithoutGrant") && { grantMs: 0 }),
       machineZone: describeMachine(state, request.machine).machineZone,
       managers: [...this.#deps.managerUrls()],
       leaderUrl: options.selfUrl,

@@ -3,7 +3,6 @@
  * the archive, so its pod can be replaced at any time. It authenticates as a node does. Pure.
  */
 
-import { hasTransition } from "../../node/base/transitions.ts";
 import type { BackupSpec } from "../api/v1alpha1/backup.ts";
 import { managerUrls } from "./addresses.ts";
 import { backupTemplateOf, withArchive } from "./archive-access.ts";
@@ -64,9 +63,7 @@ function partsOf(place: ArchiverPlace, { schedule, retentionDays, verifyPeriodHo
     ...ofPeer,
     schedule,
     "retention-days": retentionDays,
-    "verify-period-hours": hasTransition(place, "archiveCheckByDefault")
-      ? verifyPeriodHours
-      : verifyPeriodHours || undefined,
+    "verify-period-hours": verifyPeriodHours,
   };
   return {
     role: "archiver",

@@ -127,8 +127,6 @@ export const RECORDED_EXPOSURE = "pika.io/exposed";
 export const CLIENT_TLS = "pika.io/client-tls";
 /** Marks the node pods that require client certificates. */
 export const CLIENT_CERTIFICATES = "pika.io/client-certificates";
-/** Annotation on node pods that are started with `--engine`: the engine's name, as written in the spec. */
-export const ENGINE = "pika.io/engine";
 /** The name of the init container in etcd's pods. */
 export const MEMBER_CONTAINER = "member";
 /** Annotation on certificate Secrets: when the set of CAs in `ca.crt` last changed. */

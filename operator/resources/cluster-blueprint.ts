@@ -50,8 +50,6 @@ export interface ClusterBlueprint {
   readonly limits?: readonly LimitItem[] | undefined;
   /** Whether pod specs omit the user and group ids, so that the platform can assign them. OpenShift requires this. */
   readonly omitsUserIds?: boolean | undefined;
-  /** The engine that nodes convert their data to at startup. If undefined, each node keeps its engine. */
-  readonly engine?: PikaCluster["spec"]["nodes"]["storage"]["engine"];
   /** Node options that need a restart, by flag name. */
   readonly nodeFlags: Readonly<Record<string, string>>;
 }

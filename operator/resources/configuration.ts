@@ -3,7 +3,6 @@
 import { splitSecrets } from "../../node/base/auth/cluster-secret.ts";
 import { readOnlyTokenOf } from "../../node/base/auth/read-only-token.ts";
 import { decodeText } from "../../node/base/text/encoding.ts";
-import { hasTransition } from "../../node/base/transitions.ts";
 import { SECRETS } from "../kube/secret-reader.ts";
 import { DEFAULT_REQUESTS, labelsOf, MEMORY_LIMITED, nameOf, secretNames } from "./child-names.ts";
 import { type ClusterBlueprint, childMetadata, type PlannedChild } from "./cluster-blueprint.ts";
@@ -94,7 +93,7 @@ export function managerConfig(blueprint: ClusterBlueprint): PlannedChild {
         [isBootstrapped ? existing : "PIKA_NEW_CLUSTER_ID"]: clusterId,
         // The stored metadata may still hold a level at which managers refuse to start. The spec no longer does, or it would
         // have been refused, but the managers can get the new spec only once they run.
-        ...(hasTransition(blueprint, "minimumLevel") && { PIKA_RAISE_HELD_LEVEL: "true" }),
+        PIKA_RAISE_HELD_LEVEL: "true",
       },
     },
   };

@@ -39,7 +39,6 @@ function inputsOf(blueprint: ClusterBlueprint, role: Role): Readonly<Record<stri
         image,
         podTemplate: dropEmpty(spec.nodes.podTemplate),
         config: blueprint.nodeFlags,
-        engine: blueprint.engine,
         // Hash only whether there is a certificate. Nodes pick up a new certificate or TLS mode without a restart.
         clientTls: clientTlsOf(blueprint).source && true,
         clientCertificates: spec.tls.clientCertificates && true,

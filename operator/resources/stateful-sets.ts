@@ -6,8 +6,6 @@
  *   So a template change restarts nothing by itself, and a recreated pod keeps its old revision.
  */
 
-import { hasTransition } from "../../node/base/transitions.ts";
-import { engineFlagsOf } from "../api/v1alpha1/cluster/storage-engines.ts";
 import { DEFAULT_ETCD_SIZE } from "../api/v1alpha1/pika-cluster.ts";
 import { nanosOf } from "../kube/core/quantity.ts";
 import { etcdEndpoints, etcdReplicas, managerUrls, metadataPrefix } from "./addresses.ts";
@@ -16,7 +14,6 @@ import {
   CLUSTER_ID,
   DATA_CLAIM,
   DEFAULT_REQUESTS,
-  ENGINE,
   labelsOf,
   MEMBER_CONTAINER,
   MEMBERS,
@@ -113,14 +110,6 @@ function stopFlags(blueprint: ClusterBlueprint): Readonly<Record<string, number>
   return isShort ? { "stop-warming-seconds": 0 } : {};
 }
 
-/**
- * Every client of a pod is remote, and the operator gives new tables a password itself.
- * So protected mode could only lock out the clients of a table that was open in an earlier release.
- */
-function protectionFlags({ version }: ClusterBlueprint): Readonly<Record<string, string>> {
-  return hasTransition({ version }, "declaredAccess") ? { "protected-mode": "false" } : {};
-}
-
 /** Builds the StatefulSet of a zone's nodes. `zone` is "" in a cluster without zones. */
 export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetChoice): PlannedChild {
   const { name, spec } = blueprint;
@@ -140,17 +129,18 @@ export function nodeSet(blueprint: ClusterBlueprint, zone: string, choice: SetCh
     managers: managerUrls(blueprint).join(","),
     ...(zone === "" ? {} : { zone }),
     ...forClients.flags,
-    ...engineFlagsOf(blueprint.engine),
     "tcp-keepalive": KEEPALIVE_SECONDS,
     ...stopFlags(blueprint),
-    ...protectionFlags(blueprint),
+    // Every client of a pod is remote, and the operator gives new tables a password itself.
+    // So protected mode could only lock out the clients of a table that was open in an earlier release.
+    "protected-mode": "false",
     ...blueprint.nodeFlags,
   };
   const template = podTemplate(blueprint, {
     role: "node",
     template: spec.nodes.podTemplate,
     labels: zoneLabel,
-    annotations: { ...forClients.annotations, ...(blueprint.engine && { [ENGINE]: blueprint.engine }) },
+    annotations: { ...forClients.annotations },
     image: blueprint.image,
     args: ["node", ...asArguments(flags)],
     env: [MACHINE],

@@ -90,7 +90,7 @@ describe.runIf(hasCluster(WHAT) && hasCommit(COMMIT, WHAT))("a cluster of 0.5.0 
     await place.edit("demo", { version, featureLevel: "", nodes: { storage: { engine: null } }, suspend: false });
     await place.ready("demo", ["orders"]);
     const status = await place.status("demo");
-    expect(status).toMatchObject({ version, nodes: { updated: 2, engines: { rocksDB: 2, levelDB: 0 } } });
+    expect(status).toMatchObject({ version, nodes: { updated: 2 } });
     expect(status).toMatchObject({ featureLevel: expect.toBeOneOf([featureLevel - 1, featureLevel].map(String)) });
     expect(await list("pods", ".spec.containers[*].image")).not.toContain(OLD_IMAGE);
     await place.wait("the keys", async () => (await readKeys()).join() === KEYS.join());

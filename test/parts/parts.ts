@@ -53,7 +53,7 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
   logins: tests(["programs/logins.test.ts"], "real clients log in with only a password"),
   shapes: script("shapes/run.ts", 'data beyond the cache, through a failover and a scale-out: ARGS="--megabytes 400"'),
   cloud: {
-    about: 'real processes on limited volumes and links: ARGS="-t memory" RELEASE=4929c7fc MEGABYTES=800 SCALE=0.1',
+    about: 'real processes on limited volumes and links: ARGS="-t memory" RELEASE=c1f3b936 MEGABYTES=800 SCALE=0.1',
     args: [VITEST, "run", "--maxWorkers=1", "test/cloud/"],
   },
   "ordered-keys": script("swarm/ordered-keys.ts", 'ordered keys beside their model, under faults: ARGS="--minutes 5"'),
@@ -90,7 +90,7 @@ const TEST_LONG: Readonly<Record<string, Part>> = {
   ),
   "kube-upgrade": onKubernetes(
     "upgrade upgrade-steps",
-    "a cluster of 0.5.0 is stopped and upgraded, and one of 0.7.0 rolls forward and back",
+    "a cluster of 0.5.0 is stopped and upgraded, and one of 0.8.0 rolls forward and back",
   ),
   "kube-backup": onKubernetes("backup", "a restore from S3, and a rebuilt etcd"),
   "kube-standby": onKubernetes("standby", "a standby in another namespace, a planned switch and a disaster"),

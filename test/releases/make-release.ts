@@ -3,7 +3,7 @@
  *
  * Usage: node test/releases/make-release.ts COMMIT [SET …]
  *
- * List the commit in releases.ts first. It must be release 0.7.0 or later.
+ * List the commit in releases.ts first. It must be release 0.8.0 or later.
  * The script needs etcd (`make test-tools`), and overwrites existing files. The commit's examples, CRDs and surface.txt are always
  * copied. Each SET names a data set to create, and the default is all of them. The set `none` creates no data.
  */

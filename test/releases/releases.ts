@@ -12,6 +12,7 @@ export const RELEASES: readonly string[] = [
   "1636d83f",
   "f98ead51",
   "4929c7fc",
+  "c1f3b936",
 ];
 
 export const NEWEST_RELEASE: string = RELEASES.at(-1) as string;

@@ -21,7 +21,7 @@ function manifests(): Manifest[] {
     table("locked", { passwordSecretRef: { name: "password", key: "k" } }),
     table("wide", { replicas: 5 }),
     table("lonely", { clusterRef: { name: "nobody" } }),
-    pikaCluster("refused", { nodes: {}, featureLevel: "9" }),
+    pikaCluster("refused", { nodes: {}, featureLevel: "99" }),
   ];
 }
 

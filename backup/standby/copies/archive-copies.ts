@@ -7,10 +7,9 @@ import { join } from "node:path";
 import { present } from "../../../node/base/assert.ts";
 import type { Clock } from "../../../node/base/clock.ts";
 import type { Logger } from "../../../node/base/log.ts";
-import { hasTransition } from "../../../node/base/transitions.ts";
 import { NamedQueues } from "../../../node/shard/named-queues.ts";
 import type { SnapshotEntry } from "../../../node/shard/replica/replica-log.ts";
-import { APPROXIMATE_MARK, KEPT_ENTRIES_MARK } from "../../../node/shard/standby/copy-marks.ts";
+import { APPROXIMATE_MARK } from "../../../node/shard/standby/copy-marks.ts";
 import { isSamePosition, type StoredBase } from "../../archive/core/chain.ts";
 import { missingObject, readDescription } from "../../archive/documents.ts";
 import { basesFolder, tableKey } from "../../archive/names.ts";
@@ -48,7 +47,7 @@ export class ArchiveCopies implements SourceCopies {
       await entries.return();
     };
     const state = { position, nowMs, keyCount, expiringCount, sizeBytes, databases };
-    return withMarks({ state, entries, close }, table, base);
+    return withMarks({ state, entries, close }, table);
   }
 
   async openReplayed(step: SlotStep, signal: AbortSignal): Promise<SlotCopy> {
@@ -70,7 +69,7 @@ export class ArchiveCopies implements SourceCopies {
         closing ??= copy.close().finally(leave);
         return closing;
       };
-      return withMarks({ ...copy, close }, table, base);
+      return withMarks({ ...copy, close }, table);
     } catch (error) {
       leave();
       throw error;
@@ -89,13 +88,11 @@ export class ArchiveCopies implements SourceCopies {
   }
 }
 
-/** Marks the copy, so that an exact slot refuses an approximate one, and a cluster that may be rolled back refuses a newer one. */
-function withMarks(copy: SlotCopy, { keyCount }: ArchivedTable, { level = 0 }: StoredBase): SlotCopy {
-  async function* readMarked(mark: SnapshotEntry): AsyncGenerator<readonly SnapshotEntry[]> {
-    yield [mark];
+/** Marks the copy of an approximate slot, so that an exact slot refuses it. */
+function withMarks(copy: SlotCopy, { keyCount }: ArchivedTable): SlotCopy {
+  async function* readMarked(): AsyncGenerator<readonly SnapshotEntry[]> {
+    yield [APPROXIMATE_MARK];
     yield* copy.entries;
   }
-  if (keyCount === "Approximate") return { ...copy, entries: readMarked(APPROXIMATE_MARK) };
-  const mayHaveKeptEntries = hasTransition({ featureLevel: level }, "keptExpiryEntries");
-  return mayHaveKeptEntries ? { ...copy, entries: readMarked(KEPT_ENTRIES_MARK) } : copy;
+  return keyCount === "Approximate" ? { ...copy, entries: readMarked() } : copy;
 }

@@ -108,7 +108,7 @@ export const backupReportSchema = z.object({
   isRetentionLocked: z.literal(true).optional(),
   /** The highest feature level that the archiver knows. The default lets the managers refuse an archiver that names none. */
   maxFeatureLevel: z.int().min(1).default(1),
-  /** The replicas that running moves may remove, because the archive can continue without their logs. 0.7.0 omits the field. */
+  /** The replicas that running moves may remove, because the archive can continue without their logs. */
   releasedReplicas: z.array(replicaIdSchema).max(MAX_RELEASED_REPLICAS).optional(),
   /** Bytes uploaded since the archiver process started. */
   uploadedBytes: countSchema,
@@ -129,11 +129,6 @@ const wantedBackupSchema = z.object({
   timeMs: countSchema.optional(),
   /** The log positions to back up. Present until the backup is ready or has failed. */
   moment: backupMomentSchema.optional(),
-  /**
-   * Set while the manager has yet to record the backup's log positions in `moment`.
-   * Only an archiver of 0.7.0 reads it, which would otherwise choose a time itself.
-   */
-  lacksMoment: z.literal(true).optional(),
 });
 export type WantedBackup = z.infer<typeof wantedBackupSchema>;
 
@@ -187,7 +182,7 @@ export const restoreProgressSchema = z.object({
   keyCount: countSchema,
   bytesPerSecond: countSchema,
   secondsLeft: countSchema.optional(),
-  /** The source's `leaders`, if it is Together. Only a separate report before the first write has it. 0.7.0 ignores it. */
+  /** The source's `leaders`, if it is Together. Only a separate report before the first write has it. */
   leaders: z.literal("Together").optional(),
   /** Why the restore has stopped. */
   problem: z.object({ reason: clientText(MAX_REASON_LENGTH), message: clientText(MAX_PROBLEM_LENGTH) }).optional(),
@@ -222,7 +217,7 @@ export const holdBackupsRequestSchema = z.object({ backups: z.array(heldBackupSc
 
 /** A request for a named backup, as stored in the metadata. */
 export const storedBackupSchema = z.object({
-  ...wantedBackupSchema.omit({ lacksMoment: true }).shape,
+  ...wantedBackupSchema.shape,
   ...namedBackupStateSchema.shape,
   requestedMs: countSchema,
   /** When the backup became ready or failed. */

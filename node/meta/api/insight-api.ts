@@ -263,8 +263,6 @@ export const eventsQuerySchema = z.object({
 export const eventsReplySchema = z.object({
   /** The events, newest first. */
   events: z.array(clusterEventSchema),
-  /** Sent only without the transition `eventsWithoutIsStored`, and then true. */
-  isStored: z.boolean().optional(),
 });
 export type EventsReply = z.infer<typeof eventsReplySchema>;
 

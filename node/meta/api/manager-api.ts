@@ -162,8 +162,6 @@ const nodeLoadSchema = z.object({
   /** Commands that the node executes, including those forwarded to it. */
   executedPerSecond: z.number().min(0).optional(),
   connectedClients: countSchema,
-  /** The node is in protected mode, and listens on an address that remote clients can reach. */
-  isProtected: z.literal(true).optional(),
   memoryBytes: countSchema,
   /**
    * The node's memory usage and limit. Unlike `memoryBytes`, `usedBytes` excludes mapped files, which the kernel can reclaim.
@@ -304,8 +302,6 @@ export const heartbeatReplySchema = z.object({
   peerDisks: peerDisksSchema.optional(),
   /** All warming orders for this node. Absent if there are none. */
   warmings: z.array(warmingOrderSchema).optional(),
-  /** Sent only without the transition `heartbeatWithoutGrant`, and then 0. */
-  grantMs: countSchema.optional(),
   machineZone: machineZoneSchema,
   ...managerListSchema,
 });
@@ -395,7 +391,7 @@ export const tableSpecSchema = z.object({
   passwordHashes: passwordHashesSchema,
   /** Declares that the table has no password, and removes the one that it had. It excludes `passwordHashes`. */
   access: z.literal("Open").optional(),
-  /** Whether replies wait for the leader's sync and the in-sync followers. From level 8 on, they do unless this says otherwise. */
+  /** Whether replies wait for the leader's sync and the in-sync followers. They do unless this says otherwise. */
   replication: z.enum(["Synchronous", "Asynchronous"]).optional(),
   /** How many followers must have a write before it is acknowledged. The default is 0. */
   minInSyncReplicas: minInSyncSchema.optional(),
@@ -469,9 +465,6 @@ export type DeleteTableRequest = z.infer<typeof deleteTableRequestSchema>;
  */
 const settlingSchema = { isSettling: z.boolean().optional() };
 
-/** Sent only without the transition `statusWithoutNotes`, and then empty. */
-const notesSchema = z.array(z.string()).optional();
-
 const slotCountsSchema = z.object({
   total: countSchema,
   withLeader: countSchema,
@@ -516,8 +509,8 @@ export const tableReplySchema = z.object({
   /** Whether all slots already share the same nodes and leader. Present only if `spec.leaders` is Together. */
   isTogether: z.boolean().optional(),
   /**
-   * The mode whose promise the table keeps now. Unless it is consistent, a table is asynchronous below feature level 8, during a
-   * restore, and as a standby.
+   * The mode whose promise the table keeps now. Unless it is consistent, a table is asynchronous during a restore, and as a standby.
+   * Only the managers of a cluster that is too old omit it.
    */
   mode: tableModeSchema.optional(),
   /** The mode that the table is changing to. Present only while it differs from `mode`, and `isReady` is false then. */
@@ -557,7 +550,6 @@ export const tableReplySchema = z.object({
   dynamicUsers: z.array(userNameSchema).max(MAX_USERS_OF_TABLE).optional(),
   /** What is wrong with the table or its nodes, the most harmful first. */
   findings: z.array(findingSchema).default([]),
-  notes: notesSchema,
   ...settlingSchema,
 });
 export type TableReply = z.infer<typeof tableReplySchema>;
@@ -673,7 +665,6 @@ export const statusReplySchema = z.object({
   isReady: z.boolean(),
   /** What is wrong, the most harmful first. */
   findings: z.array(findingSchema).default([]),
-  notes: notesSchema,
   ...settlingSchema,
 });
 export type StatusReply = z.infer<typeof statusReplySchema>;

@@ -4,7 +4,6 @@
  */
 
 import { z } from "zod";
-import { hasTransition } from "../../base/transitions.ts";
 
 export const REPLACEMENT_FIELD = "failover.replaceAfterSeconds";
 /** The value of a node's `drainedBy` when the manager itself drains the node, because the node has been down for too long. */
@@ -24,20 +23,15 @@ export const MAX_REPLACE_AFTER_SECONDS = 2_592_000;
 export const replacementSettingsSchema = z.object({
   /** How long a node may stay down before it is replaced. */
   replaceAfterSeconds: z.int().min(MIN_REPLACE_AFTER_SECONDS).max(MAX_REPLACE_AFTER_SECONDS).optional(),
-  /**
-   * No node is replaced automatically. A manifest says this with `replaceAfterSeconds: 0`.
-   * The managers get a field of its own, because 0.7.0 could not read stored metadata with a 0, and ignores this field.
-   */
+  /** No node is replaced automatically. A manifest says this with `replaceAfterSeconds: 0`. */
   isReplacementOff: z.literal(true).optional(),
 });
 export type ReplacementSettings = z.infer<typeof replacementSettingsSchema>;
 
 /** Returns how long a node of the cluster may be down before it is replaced. Undefined if automatic replacement is off. */
-export function resolveReplaceAfterSeconds(
-  { replaceAfterSeconds, isReplacementOff }: ReplacementSettings,
-  featureLevel: number,
-): number | undefined {
-  if (isReplacementOff) return undefined;
-  const hasDefault = hasTransition({ featureLevel }, "replacementByDefault");
-  return replaceAfterSeconds ?? (hasDefault ? DEFAULT_REPLACE_AFTER_SECONDS : undefined);
+export function resolveReplaceAfterSeconds({
+  replaceAfterSeconds,
+  isReplacementOff,
+}: ReplacementSettings): number | undefined {
+  return isReplacementOff ? undefined : (replaceAfterSeconds ?? DEFAULT_REPLACE_AFTER_SECONDS);
 }

@@ -7,11 +7,8 @@ import { indexReportSchema } from "./index-report.ts";
 const MAX_TEXT_LENGTH = 1024;
 
 export const engineReportSchema = z.object({
-  /** A StorageEngine. A node of 0.7.0 may have LevelDB, or none yet (the transition `onlyRocksDb`). */
+  /** Always RocksDB, because a node converts a LevelDB database before it registers. */
   engine: z.string().max(32).optional(),
-  requested: z.string().max(32).optional(),
-  /** Why a node of 0.7.0 could not convert its database. */
-  blocker: z.string().max(MAX_TEXT_LENGTH).optional(),
   damage: z.string().max(MAX_TEXT_LENGTH).optional(),
   indexes: indexReportSchema.optional(),
   largeReadAheadKib: z.number().nonnegative().optional(),

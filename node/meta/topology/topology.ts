@@ -65,7 +65,7 @@ export interface TopologyTable {
   readonly hashSeed: string;
   /** The SHA-256 hash (hex) of each accepted password. There are two during a rotation, and none if the table needs no password. */
   readonly passwordHashes: readonly string[];
-  /** The spec has neither a password nor `access: Open`, so nodes in protected mode refuse remote clients. Set from level 8 on. */
+  /** The spec has neither a password nor `access: Open`, so nodes in protected mode refuse remote clients. */
   readonly isProtected?: true | undefined;
   /** A write is acknowledged only if at least this many followers have it. The default is 0. */
   readonly minInSyncReplicas?: number | undefined;

@@ -1,6 +1,5 @@
 /**
  * The slots that this node leads in synchronous tables, sorted into groups (sync-group.ts).
- * Before level 8, these are the slots of the tables with `minInSyncReplicas`.
  *
  * Invariants
  * 1. A slot has its group before it serves.

@@ -12,6 +12,3 @@ export const KIND_MARK = 0xfe;
 
 /** Marks a copy that has no expiry index, and whose counts may be too high. */
 export const APPROXIMATE_MARK: Entry = { key: Buffer.of(KIND_MARK), value: Buffer.of(7, 1) };
-
-/** Marks a copy whose expiry index may list records before their expiry. */
-export const KEPT_ENTRIES_MARK: Entry = { key: Buffer.of(KIND_MARK), value: Buffer.of(8) };

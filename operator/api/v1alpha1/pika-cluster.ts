@@ -94,7 +94,7 @@ const nodes = z
           .enum(STORAGE_ENGINES)
           .optional()
           .describe(
-            "Storage engine of the nodes. Version 0.8.0 has only RocksDB, and refuses LevelDB. On version 0.7.0, nodes with the other engine restart and convert their data, one at a time, and each node keeps its engine if this is unset.",
+            "Storage engine of the nodes. LevelDB is refused: a node converts such data to RocksDB at its start.",
           ),
         onScaleIn: z
           .enum(["Retain", "Delete"])
@@ -289,7 +289,6 @@ const failover = z
       .describe(
         "Seconds of silence after which a hung or unreachable node counts as failed. A crashed process is detected at once.",
       ),
-    // The CRD has no default, because the API server would then turn replacement on for clusters below level 8 too.
     replaceAfterSeconds: z
       .int()
       .min(0)
@@ -298,7 +297,7 @@ const failover = z
       .meta(withRules([{ rule: `self == 0 || self >= ${MIN_REPLACE_AFTER_SECONDS}`, message: TOO_SOON }]))
       .optional()
       .describe(
-        `Seconds after which the replicas of a node that stays down are rebuilt on the other nodes: at least ${MIN_REPLACE_AFTER_SECONDS}, or 0 for never. If its machine no longer exists, its pod also gets a new volume, provided that the chart value rbac.replaceVolumes is set. Absent: ${DEFAULT_REPLACE_AFTER_SECONDS}, and never below feature level 8.`,
+        `Seconds after which the replicas of a node that stays down are rebuilt on the other nodes: at least ${MIN_REPLACE_AFTER_SECONDS}, or 0 for never. If its machine no longer exists, its pod also gets a new volume, provided that the chart value rbac.replaceVolumes is set. Absent: ${DEFAULT_REPLACE_AFTER_SECONDS}.`,
       ),
   })
   .describe("What happens when a leader fails.");
@@ -349,7 +348,7 @@ export const clusterSpec = z
       .refine((version) => version === "" || parseVersion(version) !== null, VERSION_FAULT)
       .default("")
       .describe(
-        "Version of Pika. Set it to upgrade the cluster. It cannot be newer than the operator, or older than 0.7.0. A cluster that runs an older version must be suspended first. If empty, a new cluster gets the operator's version and keeps it.",
+        "Version of Pika. Set it to upgrade the cluster. It cannot be newer than the operator, or older than 0.8.0. A cluster that runs an older version must be suspended first. If empty, a new cluster gets the operator's version and keeps it.",
       ),
     image: z
       .string()
@@ -363,7 +362,7 @@ export const clusterSpec = z
       .max(16)
       .default("")
       .describe(
-        "Holds the feature level, so that an upgrade can be rolled back. If empty, the level rises automatically ten minutes after all processes run a newer version. The level never goes down. Version 0.8.0 can be held at 7 or 8.",
+        "Holds the feature level, so that an upgrade can be rolled back. If empty, the level rises automatically ten minutes after all processes run a newer version. The level never goes down. Version 0.9.0 can be held at 8 or 9.",
       ),
     inheritedMetadata: inheritedMetadata
       .optional()

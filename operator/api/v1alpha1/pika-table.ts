@@ -168,7 +168,7 @@ export const tableSpec = z
       .enum(["Synchronous", "Asynchronous"])
       .optional()
       .describe(
-        "Synchronous acknowledges a write once the leader has synced it to disk and every in-sync follower has it. Asynchronous acknowledges it at once, and can lose it in a failure. Defaults to Synchronous. Below feature level 8, both run asynchronously. It can be changed.",
+        "Synchronous acknowledges a write once the leader has synced it to disk and every in-sync follower has it. Asynchronous acknowledges it at once, and can lose it in a failure. Defaults to Synchronous. It can be changed.",
       ),
     minInSyncReplicas: z
       .int()

@@ -14,9 +14,7 @@ import { codeOf, messageOf } from "../../../node/base/errors.ts";
 import type { ClusterReply, PutClusterRequest, StatusReply } from "../../../node/meta/api/manager-api.ts";
 import type { MoveSummary, MovesReply } from "../../../node/meta/api/moves-api.ts";
 import { describeReadOnly } from "../../../node/meta/tables/read-only.ts";
-import { nextModeOf } from "../../api/v1alpha1/table/consistency.ts";
 import { hasHeardNodes } from "../../api/v1alpha1/table/eviction-guard.ts";
-import { hasUnstoredOptOut, holdForOptOuts } from "../../api/v1alpha1/table/opt-outs.ts";
 import { hasWriteFault, listNotes } from "../../diagnosis/notes.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import { describeMoves, isAtRest, MOVES_POLL_MS, MoveStall } from "../steps/move-wait.ts";
@@ -120,11 +118,7 @@ export class LocalCluster {
       ...plan.placement,
       ...(plan.backup && { backup: { ...(plan.backup.tables && { tables: plan.backup.tables }), expectsHeld: true } }),
     };
-    const putCluster = (limit?: LocalPlan["heldLevel"]) =>
-      deadlines.untilAccepted(() => this.#deps.manager.putCluster({ owner, generation, spec: { ...spec, ...limit } }));
-    // An apply can fail before it has sent the tables, and the cluster then keeps running.
-    const limit = await deadlines.untilAccepted(() => this.#findLevelLimit(plan));
-    await putCluster(limit);
+    await deadlines.untilAccepted(() => this.#deps.manager.putCluster({ owner, generation, spec }));
     await deadlines.untilAccepted(() => reconcileDrains(plan, this.#deps));
     await this.#changeZones(deadlines, plan);
     // If a table can evict keys, wait until the nodes have reported to the manager before sending the table specs.
@@ -136,7 +130,6 @@ export class LocalCluster {
     );
     if (needsReports) await this.#untilStatus(deadlines, plan, hasHeardNodes);
     const first = await this.#tables.put(deadlines, { tables: plan.tables, owner, generation });
-    if (limit) await putCluster();
     const { unpromoted } = first;
     const tableCount = plan.tables.length;
     let status = await this.#untilReady(deadlines, plan, tableCount);
@@ -161,14 +154,6 @@ export class LocalCluster {
       owner: ownerOf(plan),
       generation: (this.#baseGeneration ?? 0) + planGeneration,
     });
-  }
-
-  /** Returns the limit that the feature level needs until the manager has the plan's `replication: Asynchronous`, if it lacks one. */
-  async #findLevelLimit({ tables, heldLevel }: LocalPlan): Promise<LocalPlan["heldLevel"] | undefined> {
-    const { manager } = this.#deps;
-    const optOuts = new Set(tables.filter(({ replication }) => replication === "Asynchronous").map(({ name }) => name));
-    if (optOuts.size === 0 || !hasUnstoredOptOut(optOuts, await manager.tables())) return undefined;
-    return holdForOptOuts(heldLevel, await manager.status());
   }
 
   /** Starts the plan's processes that are not running yet. */
@@ -367,9 +352,8 @@ export class LocalCluster {
  * because the restore starts only after the apply has finished.
  */
 function describeModeChange(table: KnownTable): string | undefined {
-  const { name, readOnly, restore } = table;
-  const next = nextModeOf(table);
-  if (next !== undefined) return `table ${name} is changing to ${next}`;
+  const { name, readOnly, restore, nextMode } = table;
+  if (nextMode !== undefined) return `table ${name} is changing to ${nextMode}`;
   if (readOnly === undefined || readOnly.state === "Enforced" || restore?.state === "restoring") return undefined;
   return `table ${name} is ${describeReadOnly(readOnly)}`;
 }

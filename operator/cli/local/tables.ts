@@ -27,7 +27,6 @@ export type KnownTable = SizedTable &
     | "isTogether"
     | "mode"
     | "nextMode"
-    | "presentConsistency"
     | "restore"
     | "heldQuota"
     | "restoreSource"

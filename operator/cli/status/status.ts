@@ -11,7 +11,6 @@ import { engineOf } from "../../../node/meta/reports/engine-report.ts";
 import { countMarkOf, PARTIAL_COUNT_NOTE } from "../../../node/meta/tables/key-count.ts";
 import { describeMode } from "../../api/v1alpha1/table/consistency.ts";
 import type { CommandTarget } from "../../diagnosis/commands.ts";
-import { describeFinding } from "../../diagnosis/finding.ts";
 import { gatherFindings } from "../../diagnosis/gather-findings.ts";
 import { type NodeStateWord, nodeStateOf } from "../../diagnosis/node-state.ts";
 import { hasWriteFault } from "../../diagnosis/notes.ts";
@@ -52,8 +51,7 @@ export async function runStatus(source: StatusSource, options: StatusOptions, ou
   const backups = status.backup && (await source.backups()).backups;
   const findings = gatherFindings({ status, nodes, processFindings: options.processFindings }, options.target);
   if (options.isJson) {
-    const recommendations = findings.filter(({ reason }) => reason === "OlderEngine").map(describeFinding);
-    output.line(JSON.stringify({ status, nodes, tables, backups, recommendations, findings }, null, 2));
+    output.line(JSON.stringify({ status, nodes, tables, backups, findings }, null, 2));
     return checkSlots(status);
   }
   printProblems(findings, options.target, output);

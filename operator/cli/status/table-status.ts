@@ -17,7 +17,7 @@ import {
 } from "../../../node/meta/api/insight-api.ts";
 import type { NodeReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import { countMarkOf, PARTIAL_COUNT_NOTE } from "../../../node/meta/tables/key-count.ts";
-import { presentModeOf } from "../../api/v1alpha1/table/consistency.ts";
+import { describeMode } from "../../api/v1alpha1/table/consistency.ts";
 import { nodeStateOf } from "../../diagnosis/node-state.ts";
 import type { ManagerClient } from "../../manager/api/client.ts";
 import { listProgress, printArchive } from "../backup/backup-status.ts";
@@ -111,7 +111,7 @@ function printHead(
   const readiness = table.isSettling
     ? "not known yet"
     : (findUnfilledState(table) ?? (table.isReady ? "ready" : "not ready"));
-  const mode = presentModeOf(table).toLowerCase();
+  const mode = describeMode({ mode: table.mode });
   output.line(`table     ${table.name}   ${readiness}   ${mode}, ${countOf(table.replicas, "replica")}`);
   const mark = countMarkOf(table);
   const caveat =

@@ -34,14 +34,7 @@ import type { Caller, ManagerPoll, ManagerPoller } from "../manager-poller.ts";
 import type { ManagerConnections, ManagerPort } from "../manager-port.ts";
 import { isAuxiliaryPod, isManualRestore, isReady, podsOf } from "../pods/core/node-sets.ts";
 import type { MachineZoneReader } from "../pods/machine-zones.ts";
-import {
-  awaitsPromotion,
-  awaitsRestore,
-  isOptedOut,
-  type LiveTable,
-  tableAccessOf,
-  tableNameOf,
-} from "../table/core/table-observation.ts";
+import { awaitsPromotion, awaitsRestore, tableAccessOf, tableNameOf } from "../table/core/table-observation.ts";
 import { CertificateReader, textsOf } from "../tls/certificate-reader.ts";
 import { ClientCertificateReader } from "../tls/client-certificate-reader.ts";
 import type { GeneratedObservation } from "../tls/core/client-certificate-facts.ts";
@@ -80,7 +73,7 @@ export class ClusterObserver {
     const after = this.#declaredTables(live);
     const orphanedTables = before && after && tables?.filter(({ name }) => !before.has(name) && !after.has(name));
     const openTables = tables?.filter(({ spec }) => spec.passwordHashes.length === 0).map(({ name }) => name);
-    const seen = { ...objects, manager, orphanedTables, openTables, optOuts: this.#declaredTables(live, isOptedOut) };
+    const seen = { ...objects, manager, orphanedTables, openTables };
     const machineZones = await this.#deps.machineZones?.read(seen, signal);
     const isExternal = isExposed(spec) || spec.tls.extraHosts !== undefined;
     return { ...seen, machineZones, ...(isExternal && this.#observeExternal(seen)) };
@@ -101,13 +94,10 @@ export class ClusterObserver {
   }
 
   /** Returns the table names that the cluster's PikaTables declare, or undefined while the PikaTables cannot be listed. */
-  #declaredTables(
-    live: LiveCluster,
-    isWanted: (table: LiveTable) => boolean = () => true,
-  ): ReadonlySet<string> | undefined {
+  #declaredTables(live: LiveCluster): ReadonlySet<string> | undefined {
     const { tables } = this.#deps.caches.of(live.metadata.namespace ?? "");
     if (!tables.hasSynced || tables.forbidden !== undefined) return undefined;
-    return new Set(tables.byIndex(BY_CLUSTER, keyOf(live)).filter(isWanted).map(tableNameOf));
+    return new Set(tables.byIndex(BY_CLUSTER, keyOf(live)).map(tableNameOf));
   }
 
   /** Returns a client for the cluster's managers, or undefined until the cluster secret and the operator's certificate exist. */

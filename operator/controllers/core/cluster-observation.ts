@@ -179,8 +179,6 @@ export interface ClusterObservation {
   readonly manager: ManagerView;
   /** Tables that no PikaTable declares; undefined while the managers or the PikaTables cannot be read. */
   readonly orphanedTables?: readonly TableReply[] | undefined;
-  /** The tables whose PikaTables say `replication: Asynchronous`; undefined while the PikaTables cannot be read. */
-  readonly optOuts?: ReadonlySet<string> | undefined;
   /** What each of the cluster's PikaTables says about its password. */
   readonly tableAccess?: readonly TableAccess[];
   /** Whether any of the cluster's PikaTables has an unfinished restore, or a `kubectl pika restore` runs. */

@@ -5,7 +5,6 @@
 
 import isOlder from "semver/functions/lt.js";
 import { PREVIOUS_RELEASE } from "../../../node/base/transitions.ts";
-import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { ClusterObservation, LiveCluster } from "./cluster-observation.ts";
 import { type Blocker, fail, type TaskResult } from "./task.ts";
 
@@ -22,11 +21,6 @@ export function runningVersionOf(cluster: LiveCluster | undefined): string | und
 export function isTooOld(cluster: LiveCluster | undefined): boolean {
   const version = runningVersionOf(cluster);
   return version !== undefined && isUnsupported(version);
-}
-
-/** Whether the cluster's last known feature level is one at which only earlier releases run. */
-export function isLevelTooLow(cluster: LiveCluster | undefined): boolean {
-  return Number(cluster?.status?.featureLevel) < MIN_FEATURE_LEVEL;
 }
 
 /** Whether no pod of the cluster's StatefulSets exists, and Kubernetes will create none. Any upgrade is safe then. */

@@ -63,12 +63,6 @@ export function retry(reason: AnyReason, message: string, afterMs: number = POLL
 }
 
 /**
- * The `Ready` reason while a node converts its data to another storage engine.
- * No progress deadline applies, because the duration depends on the amount of data.
- */
-export const CONVERTING_ENGINE = "ConvertingEngine";
-
-/**
  * The `Ready` reason while a node's restart waits for its successors' replay.
  * No progress deadline applies, because the wait has its own limit, which is as long as the default deadline.
  */
@@ -81,7 +75,7 @@ export const WAITING_FOR_REPLAY = "WaitingForReplay";
 export const HANDING_OVER = "HandingOver";
 
 export function hasDeadline(reason: string | undefined): boolean {
-  return ![CONVERTING_ENGINE, WAITING_FOR_REPLAY, HANDING_OVER].includes(reason ?? "");
+  return ![WAITING_FOR_REPLAY, HANDING_OVER].includes(reason ?? "");
 }
 
 /** The reasons why a spec cannot work. They last until the spec or another object changes. */

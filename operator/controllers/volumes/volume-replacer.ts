@@ -16,7 +16,6 @@ import { statusOf } from "../../kube/api-error.ts";
 import type { KubeObject } from "../../kube/core/api-object.ts";
 import { CLAIMS, NODES, PIKA_CLUSTERS, PODS, VOLUMES } from "../../resources/kinds.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
-import { findReplaceAfterSeconds } from "../cluster/core/replacement-field.ts";
 import { readUncached } from "../cluster/presence.ts";
 import type { Claim, ClusterObservation, Pod } from "../core/cluster-observation.ts";
 import { BLOCKED_RETRY_MS, type Blocker, retry } from "../core/task.ts";
@@ -30,6 +29,7 @@ import { type SetPlacement, stageOf } from "../replacement/core/plan-placement.t
 import { findRecreationBlocker } from "./claim-blockers.ts";
 import {
   findMachinePins,
+  findReplaceAfterSeconds,
   findStrandedPods,
   findVolumeNeed,
   isNodeReplaced,

@@ -2,7 +2,6 @@
 
 import { formatBytes } from "../../../node/base/text/format-bytes.ts";
 import type { Finding } from "../../../node/meta/api/findings-api.ts";
-import { nextModeOf, presentModeOf } from "../../api/v1alpha1/table/consistency.ts";
 import { namesOf, type RuleInput, type TableFacts } from "../facts.ts";
 import { makeFinding } from "../finding.ts";
 import { capitalize, nameTables } from "../wording.ts";
@@ -58,13 +57,12 @@ export function findRestores({ tables }: RuleInput): Finding[] {
  */
 export function findModeChanges({ tables, reported }: RuleInput): Finding[] {
   return tables.flatMap((table) => {
-    const { name } = table;
-    const next = nextModeOf(table);
+    const { name, mode, nextMode: next } = table;
     if (next === undefined) return [];
     if (reported.some((one) => one.reason === "ChangingConsistency" && one.tables.includes(name))) return [];
     return makeFinding("ChangingConsistency", {
       ...titleOf([table], `is changing to ${next}`, ""),
-      text: `the table is changing from ${presentModeOf(table)} to ${next}`,
+      text: `the table is changing from ${mode} to ${next}`,
     });
   });
 }

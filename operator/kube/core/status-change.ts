@@ -33,7 +33,7 @@ const PER_GENERATION_TYPES: ReadonlySet<string> = new Set(["Reconciling"]);
  * That deadline counts from `lastTransitionTime`.
  * The time is reset when such a step ends, so that the next step gets the full deadline.
  */
-const UNTIMED_REASONS: ReadonlySet<string> = new Set(["ConvertingEngine", "WaitingForReplay", "HandingOver"]);
+const UNTIMED_REASONS: ReadonlySet<string> = new Set(["WaitingForReplay", "HandingOver"]);
 
 /** Returns `next` with its conditions sorted by type, and with `lastTransitionTime` set on each. */
 export function withTransitionTimes<S extends ConditionedStatus>(

@@ -1,6 +1,5 @@
 /** Builds the API's replies about status, nodes, tables and restart safety from the leader's session. */
 
-import { hasTransition } from "../../../node/base/transitions.ts";
 import type {
   ClusterReply,
   NodeReply,
@@ -51,10 +50,6 @@ export interface Question {
 
 function settling(isSettling: boolean): Pick<StatusReply, "isSettling"> {
   return isSettling ? { isSettling } : {};
-}
-
-function emptyNotes({ settings }: ClusterState): Pick<StatusReply, "notes"> {
-  return hasTransition(settings, "statusWithoutNotes") ? {} : { notes: [] };
 }
 
 function knownEpochs(session: LeaderSession): KnownEpochs {
@@ -112,7 +107,7 @@ function allTables(question: Question): TableFacts[] {
 function withFindings(question: Question, tables: readonly TableFacts[]): TableReply[] {
   const nodes = watchedNodes(question);
   const { ofTable } = diagnoseSession(question, { status: statusFactsOf(question, nodes), nodes, tables });
-  return tables.map((table) => ({ ...table, findings: ofTable(table), ...emptyNotes(question.state) }));
+  return tables.map((table) => ({ ...table, findings: ofTable(table) }));
 }
 
 export function answerTables(question: Question): ApiReply {
@@ -310,7 +305,6 @@ export function answerStatus(question: Question): ApiReply {
       status.behind.config.length === 0 &&
       status.behind.credentials.length === 0,
     findings,
-    ...emptyNotes(state),
   };
   return answer(reply);
 }

@@ -11,7 +11,6 @@ import type { ClusterState } from "../core/cluster-state.ts";
 import { type BacklogView, findBacklogFaults } from "../failover/core/backlog-findings.ts";
 import type { LeaderSession } from "../leader-session.ts";
 import { findPlacementFaults } from "../moves/core/placement-findings.ts";
-import { findLevelBlockers } from "../tables/core/protected-tables.ts";
 import { findBrokenLinks, type LinkReports } from "./broken-links.ts";
 import { findLossyLinks, type LossReports } from "./lossy-links.ts";
 
@@ -64,7 +63,6 @@ function reportCluster(moment: Moment, nodes: readonly NodeReply[]): Finding[] {
     ...session.replacer.findings(state),
     ...session.found.findings(state),
     ...session.setbacks.findings(state, nowMs),
-    ...findLevelBlockers(state, (node) => session.heartbeats.of(node)?.load),
     ...findBrokenLinks(members, linkReportsOf(moment)),
     ...findLossyLinks(members, linkReportsOf(moment)),
   ];

@@ -1,6 +1,5 @@
 /** Handles the API calls that query the nodes, and the call for the timeline (node/meta/api/insight-api.ts). */
 
-import { hasTransition } from "../../../node/base/transitions.ts";
 import {
   type EventsReply,
   type KeysReply,
@@ -157,8 +156,7 @@ export function answerEvents(
   const events = all.filter(
     ({ tables, tableCount }) => table === undefined || tables.includes(table) || tableCount > tables.length,
   );
-  const isStored = hasTransition(state.settings, "eventsWithoutIsStored") ? undefined : true;
-  return answer({ events: events.slice(0, limit), isStored } satisfies EventsReply);
+  return answer({ events: events.slice(0, limit) } satisfies EventsReply);
 }
 
 export async function answerInsightPoll(call: WaitingCall, node: NodeId): Promise<ApiReply> {

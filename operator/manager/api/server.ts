@@ -33,7 +33,6 @@ import { hostPort, socketAddress } from "../../../node/base/network/host-port.ts
 import { createServer } from "../../../node/base/network/node-http.ts";
 import { listenerSettings, type TlsSource } from "../../../node/base/tls/credentials.ts";
 import { explainFailure, refusalOf } from "../../../node/base/tls/failures.ts";
-import { hasTransition } from "../../../node/base/transitions.ts";
 import type { LeaderSession } from "../leader-session.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
 import { BodyReader, MAX_BODY_BYTES } from "./body-reader.ts";
@@ -282,7 +281,7 @@ export class ApiServer implements Service {
     const nonce = checked.ok ? checked.identity.nonce : checked.nonce;
     const proof =
       checked.secret === undefined
-        ? this.#refusalHeaders()
+        ? {}
         : proveReply(checked.secret, { nonce, status, challenge: this.#book.current, bodyHash: sha256(text) });
     this.#requests.inc({
       method: target.route?.method ?? "other",
@@ -293,12 +292,6 @@ export class ApiServer implements Service {
       status,
       headers: { ...JSON_TYPE, ...proof, ...(this.#stopping.signal.aborted && CLOSE) },
     });
-  }
-
-  /** Only the leading manager knows the feature level, so the others always send the header. */
-  #refusalHeaders(): Readonly<Record<string, string>> {
-    const settings = this.#deps.session()?.state?.settings;
-    return settings && hasTransition(settings, "refusalWithoutReadOnlyHeader") ? {} : { "pika-read-only": "1" };
   }
 
   /**

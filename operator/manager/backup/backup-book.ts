@@ -5,7 +5,6 @@
  */
 
 import type { Clock } from "../../../node/base/clock.ts";
-import { hasTransition } from "../../../node/base/transitions.ts";
 import {
   ARCHIVE_DAMAGED,
   type BackupProblem,
@@ -20,7 +19,6 @@ import {
 } from "../../../node/meta/api/backup-api.ts";
 import type { ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import type { ClusterState, TableRecord } from "../core/cluster-state.ts";
-import { lacksMoment } from "./core/backup-moments.ts";
 import { describeBackup, levelOfArchivers, RESUME_MS, SILENT_MS } from "./core/backup-status.ts";
 import { isDesiredCurrent, markTables, restoreStateOf } from "./core/marks.ts";
 import { findBlocker, listBackups, settleBackups } from "./core/named-backups.ts";
@@ -104,10 +102,9 @@ export class BackupBook {
     if (this.#expected !== undefined) this.#archivers = [archiver, ...others].slice(0, MAX_ARCHIVERS);
     const wanted = listBackups(state)
       .filter((one) => one.isHeld || one.state !== "failed")
-      .map((one): WantedBackup => {
-        const { id, name, tables, isHeld, timeMs, moment } = one;
-        return { id, name, tables, isHeld, timeMs, moment, ...(lacksMoment(one) && { lacksMoment: true }) };
-      });
+      .map(
+        ({ id, name, tables, isHeld, timeMs, moment }): WantedBackup => ({ id, name, tables, isHeld, timeMs, moment }),
+      );
     // The archiver deletes old data only if the reply has `wanted`, the complete list of backups to keep.
     // Send that only while backup is enabled and the held backups are known. An archiver that still runs after `spec.backup` was
     // removed would otherwise delete the backups that were held until then.
@@ -141,7 +138,6 @@ export class BackupBook {
     // A table that never had a window has nothing to lose. A newly elected manager cannot know that, and counts from its election.
     const grownMs = this.#grownMs.get(table) ?? (this.#expected?.isInherited ? this.#expected.sinceMs : undefined);
     if (grownMs === undefined || this.#running.some(({ released }) => released.has(replica))) return undefined;
-    if (!hasTransition({ featureLevel: this.archiverLevel }, "movesAwaitArchiver")) return undefined;
     return this.#clock.monotonicMs() - grownMs;
   }
 

@@ -244,7 +244,7 @@ function fieldsForNodes(state: ClusterState, spec: TableSpec, before?: TopologyT
     consistency: spec.consistency,
     clientRouting: spec.clientRouting,
     passwordHashes: spec.passwordHashes,
-    isProtected: protectionOf(state, spec),
+    isProtected: protectionOf(spec),
     minInSyncReplicas: spec.minInSyncReplicas || undefined,
     leaders: spec.leaders === "Together" ? spec.leaders : undefined,
     redisVersion: spec.redisVersion,

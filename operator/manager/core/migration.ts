@@ -3,8 +3,9 @@
  *
  * Invariants
  * 1. The migration changes only the settings record, so it is one transaction however many tables there are.
- *    Whatever else a higher level brings, such as backup flags and stored machines, the regular planning adds.
+ *    Whatever else a higher level brings, such as in-sync sets and stored machines, the regular planning adds.
  * 2. A topology with slots never has the new level without lease rules.
+ * 3. The caller marks the protected tables first (protected-tables.ts), because nodes serve as soon as the level has risen.
  */
 
 import { assert } from "../../../node/base/assert.ts";

@@ -160,7 +160,7 @@ function placeTables(state: ClusterState, context: PlanContext): ClusterState {
       isTogether,
       isInterleaved,
     }).map((slot) => withFittestLeader(slot, context));
-    const mode = wantedModeOf(state, record);
+    const mode = wantedModeOf(record);
     assignments.set(
       table.id,
       slots.map((slot) => inFirstMode(slot, mode)),

@@ -62,10 +62,10 @@ test("log objects and base copy parts round-trip through packing and unpacking",
   );
 });
 
-test("a log object records the previous upload from level 8 on, and has the bytes of 0.7.0 at level 7", async () => {
+test("a log object's header may end before the previous upload, as every header below level 8 does", async () => {
   const fields = { windows: [], logBytes: 5, slots: [], runs: [] };
   const header = { ...fields, previousUpload: { timeMs: 1, storedMs: 2 } };
-  const [old, current] = await Promise.all([packLog(header, Buffer.alloc(0), 7), packLog(header, Buffer.alloc(0), 8)]);
+  const [old, current] = await Promise.all([packLog(fields, Buffer.alloc(0), 7), packLog(header, Buffer.alloc(0))]);
   expect((await unpackHeader("log", { key, bytes: old })).toString("hex")).toBe("0000000000000000050000");
   expect((await readLog(old)).header).toStrictEqual(fields);
   expect((await readLog(current)).header).toStrictEqual(header);

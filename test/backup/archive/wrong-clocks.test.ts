@@ -5,6 +5,7 @@
 
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { packLog, unpackLog } from "../../../backup/archive/objects.ts";
 import { codeOf, messageOf } from "../../../node/base/errors.ts";
 import { ArchiverWorld, DAY_MS } from "../../support/backup/archiver-world.ts";
 import { MemoryObjectStore } from "../../support/backup/memory-object-store.ts";
@@ -14,9 +15,8 @@ import { budget } from "../../support/random-budget.ts";
 const HOUR_MS = 3_600_000;
 const REFUSAL = { code: "ClockWrong", message: expect.stringMatching(/clock was wrong.*--clock store/) };
 
-async function startWorld(featureLevel?: number): Promise<ArchiverWorld> {
+async function startWorld(): Promise<ArchiverWorld> {
   const world = await ArchiverWorld.create();
-  world.featureLevel = featureLevel ?? world.featureLevel;
   world.startArchiver();
   await world.archived();
   await writeAndStore(world);
@@ -29,6 +29,14 @@ async function copyOf(world: ArchiverWorld, laterMs = 7 * DAY_MS): Promise<{ sto
   store.clock = { wallMs: () => world.clock.wallMs() + laterMs };
   for (const [key, bytes] of world.store.objects) await store.put(key, bytes);
   return { store };
+}
+
+/** Rewrites the log objects as an archiver of feature level 7 stored them. */
+async function dropUploadTimes(store: MemoryObjectStore): Promise<void> {
+  for (const [key, bytes] of [...store.objects].filter(([key]) => key.includes("/log/"))) {
+    const { header, runs } = await unpackLog({ key, bytes });
+    await store.put(key, await packLog({ ...header, previousUpload: undefined }, Buffer.concat(runs), 7));
+  }
 }
 
 describe.each([
@@ -107,13 +115,14 @@ test("if the leader's clock was ahead from the start, a restore by time reports 
 test.each([7, 8])(
   "at level %i, a restore includes the writes made after an idle leader's wrong clock extended the window into the future",
   async (level) => {
-    const world = await startWorld(level);
+    const world = await startWorld();
     world.offsetsMs.nodes[0] = HOUR_MS;
     await world.until(() => (world.report?.windows.at(-1)?.untilMs ?? 0) > world.clock.wallMs() + HOUR_MS / 2);
     await world.failOver(1);
     const timeMs = await writeAndStore(world, 100);
     const lastMs = await writeAndStore(world);
     const copy = await copyOf(world);
+    if (level < 8) await dropUploadTimes(copy.store);
     // From level 8 on, the copy shows the wrong clock as the original does, so the user must choose a clock.
     if (level >= 8) await expect(restoredIndexes(copy, { timeMs })).rejects.toMatchObject(REFUSAL);
     const clock = level >= 8 ? "table" : undefined;

@@ -5,8 +5,8 @@
 import { globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import isAtLeast from "semver/functions/gte.js";
 import { present } from "../../../node/base/assert.ts";
-import { hasTransition } from "../../../node/base/transitions.ts";
 import type { TableQuota } from "../../../node/meta/tables/table-quota.ts";
 import type { ManagerClient } from "../../../operator/manager/api/client.ts";
 import { findPortBase, LocalClusterProcess } from "../../support/processes/local-cluster.ts";
@@ -43,8 +43,7 @@ function manifestOf(local: LocalClusterProcess, shape: ClusterShape, backup?: ob
   const { slotCount: slots, replicaCount: replicas, leaders, consistency, quotas = {} } = shape;
   const config = { memoryBytes: shape.memory, maxClients: shape.maxClients, ioThreads: shape.ioThreads };
   const { version } = JSON.parse(readFileSync(join(shape.root ?? ROOT, "package.json"), "utf8"));
-  const mustOptOut =
-    !shape.isSynchronous && consistency === undefined && hasTransition({ version }, "synchronousTables");
+  const mustOptOut = !shape.isSynchronous && consistency === undefined && isAtLeast(version, "0.8.0-0");
   const common = { slots, replicas, ...(mustOptOut && { replication: "Asynchronous" }) };
   const tables: Record<string, object> = { default: { ...common, leaders, consistency, ...shape.table } };
   for (const [name, quota] of Object.entries(quotas))

@@ -29,7 +29,7 @@ describe.runIf(hasControlPlane())("the adoption of retained volumes", () => {
   test("the offered annotation brings back the cluster with its id, version, TLS mode and passwords", async () => {
     const place = await ground.place({ isPatient: true });
     place.kubelet.retainsVolumes = true;
-    place.kubelet.nodeVersion = "0.7.0";
+    place.kubelet.nodeVersion = "0.8.0";
     await place.operator();
     const readTables = async () => {
       const { data } = await place.api.get<{ data: { secret: string } }>(place.path("v1", "secrets", "demo-secret"));
@@ -63,7 +63,7 @@ describe.runIf(hasControlPlane())("the adoption of retained volumes", () => {
 
     await place.edit("pikaclusters", "demo", { metadata: { annotations: { "pika.io/adopt": id } } });
     const { status } = await place.ready("pikaclusters", "demo");
-    expect(status).toMatchObject({ clusterID: id, version: "0.7.0", tls: { clients: { mode: "Required" } } });
+    expect(status).toMatchObject({ clusterID: id, version: "0.8.0", tls: { clients: { mode: "Required" } } });
     await place.until("pikatables", "orders", { type: "PasswordUnknown", status: "True" });
     expect(await readTables()).toEqual(tables);
     expect((await claims())[0]?.metadata.uid).toBe(claim?.metadata.uid);

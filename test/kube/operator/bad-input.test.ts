@@ -197,7 +197,7 @@ describe.runIf(hasControlPlane())("bad input", () => {
     };
     await edit({ deletionPolicy: "Delete" });
     await waitFor(async () => (await owners()).every((count) => count === 1), { what: "owned volumes" });
-    await edit({ featureLevel: "9" });
+    await edit({ featureLevel: "99" });
     await says("pikaclusters", "demo", { type: "Stalled", reason: "NotSupported", words: "spec.featureLevel" });
     await edit({ deletionPolicy: "Retain" });
     await waitFor(async () => (await owners()).every((count) => count === 0), { what: "volumes without an owner" });

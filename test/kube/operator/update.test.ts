@@ -103,7 +103,7 @@ describe.runIf(hasControlPlane())("rolling restarts", () => {
     const kept = await place.ready("pikaclusters", "shop");
     expect(kept.status).toMatchObject({ version: THIS_RELEASE.version, images });
     // An upgrade in a spec that is refused for another field must not start. Reverting that spec must restart no pod either.
-    await edit({ version: VERSION, featureLevel: "9" });
+    await edit({ version: VERSION, featureLevel: "99" });
     await place.until("pikaclusters", "shop", { type: "Stalled", status: "True", reason: "NotSupported" });
     await edit({ version: "", featureLevel: "" });
     await place.ready("pikaclusters", "shop");

@@ -7,7 +7,6 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { sha256 } from "../../../node/base/auth/mac.ts";
 import { silentLogger } from "../../../node/base/log.ts";
-import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import type { RunningNode } from "../../../node/node.ts";
 import { PROGRAM_LAYOUT } from "../../kube/images/layout.ts";
 import { RespClient } from "../../support/clients/resp-client.ts";
@@ -140,14 +139,13 @@ test.runIf(isRunnable)("--password-file lets remote clients log in, and is reloa
 });
 
 /** Starts a manager with the table `default`, which has neither a password nor `access`. Returns its client and a member's flags. */
-async function startCluster(featureLevel?: number) {
+async function startCluster() {
   const play = new Playground();
   onTestFinished(() => play.stop());
   const { manager } = await play.manager(await play.embedded());
   await waitForLeader([manager]);
   const client = play.client([manager]);
-  const cluster = putClusterRequest(1);
-  await client.putCluster({ ...cluster, spec: { ...cluster.spec, featureLevel } });
+  await client.putCluster(putClusterRequest(1));
   await client.putTable("default", putTableRequest(TABLE));
   const secretFile = join(directory, "secret");
   await writeFile(secretFile, SECRET);
@@ -183,21 +181,5 @@ test.runIf(isRunnable)(
     const { flags } = await startCluster();
     await start({ ...flags, protectedMode: "false" });
     expect(await ask(elsewhere, "SET a 1", "CONFIG GET protected-mode")).toMatch(/^\+OK\r\n.*\r\nno\r\n$/s);
-  },
-);
-
-test.runIf(isRunnable)(
-  "at the previous level a member accepts remote clients, and the status names the table that they would lose",
-  async () => {
-    const { client, flags } = await startCluster(MIN_FEATURE_LEVEL);
-    await start(flags);
-    expect(await ask(elsewhere, "SET a 1")).toBe("+OK\r\n");
-    const listNamed = async () =>
-      (await client.status()).findings.flatMap(({ reason, tables }) => (reason === "AccessUndeclared" ? tables : []));
-    await expect.poll(listNamed).toEqual(["default"]);
-    await node?.stop();
-    await start({ ...flags, host: "127.0.0.1" });
-    await expect.poll(() => client.status()).toMatchObject({ isReady: true });
-    expect(await listNamed()).toEqual([]);
   },
 );

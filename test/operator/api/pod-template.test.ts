@@ -22,7 +22,7 @@ interface PodSpec {
   }[];
 }
 
-const pods = renderChildren(SPEC, "0.7.0").flatMap(
+const pods = renderChildren(SPEC, "0.8.0").flatMap(
   ({ spec }) => (spec as { template?: { spec: PodSpec } })?.template?.spec ?? [],
 );
 

@@ -27,7 +27,7 @@ describe("over random clusters", () => {
     ...["Low", "Full", "WriteFailed"].map(disk),
     WRONG_CLOCK,
     { thread: { busyPercent: 95, mainTable: tableReply(1).id }, tables: [[tableReply(1).id, 1, 1]] },
-    { storage: { engine: "LevelDB", blocker: "no room", damage: "bad checksum" } },
+    { storage: { engine: "RocksDB", damage: "bad checksum" } },
   );
   const nodeFaults = some<Partial<NodeReply>>(
     { isAlive: false },
@@ -228,7 +228,9 @@ describe("diagnosis rules", () => {
       findingsOfTable(snapshotOf(), tableReply(1, { spec, replicas: 3, ...over }));
     expect(findingsOf({})).toEqual([]);
     expect(reasonsOf(findingsOf({ replicas: 1 }))).toEqual(["SingleReplica"]);
-    expect(findingsOf({ presentConsistency: "Asynchronous" })).toMatchObject([
+    expect(
+      findingsOf({ presentConsistency: "Asynchronous", mode: "Asynchronous", nextMode: "Consistent" }),
+    ).toMatchObject([
       { reason: "ChangingConsistency", text: expect.stringContaining("from Asynchronous to Consistent") },
       { reason: "NoSpareFollower" },
     ]);

@@ -14,7 +14,7 @@ import { makeFolder } from "../../support/temporary-folder.ts";
 const AS = ["--as", "ada", "--as-group", "cn=ops,dc=example", "--as-group=dev", "--as-uid", "7"];
 const PASSED = "--as=ada --as-group=cn=ops,dc=example --as-group=dev --as-uid=7";
 const PRINTED = "--as ada --as-group cn=ops,dc=example --as-group dev --as-uid 7";
-const CLUSTER = { metadata: { name: "demo", namespace: "shop" }, spec: { backup: {} }, status: { featureLevel: "7" } };
+const CLUSTER = { metadata: { name: "demo", namespace: "shop" }, spec: { backup: {} }, status: { featureLevel: "8" } };
 
 const ARCHIVER = {
   metadata: { name: "demo-archiver-0", labels: { "app.kubernetes.io/component": "archiver" } },
@@ -70,9 +70,9 @@ test.each(["backup create now", "backup list", "changes --table t", "lost-writes
   "`kubectl pika %s` refuses a cluster below the previous release's feature level, and changes nothing",
   async (line) => {
     const script = join(directory, "kubectl");
-    writeFileSync(script, readFileSync(script, "utf8").replaceAll('"featureLevel":"7"', '"featureLevel":"6"'));
+    writeFileSync(script, readFileSync(script, "utf8").replaceAll('"featureLevel":"8"', '"featureLevel":"7"'));
     const { printed, calls } = await run(...line.split(" "));
-    expect(printed).toMatch(/^PikaCluster demo is at feature level 6, .*upgrade the cluster/);
+    expect(printed).toMatch(/^PikaCluster demo is at feature level 7, .*upgrade the cluster/);
     expect(calls.at(-1)).toMatch(/^get \S+ pikaclusters\.pika\.io /);
   },
 );

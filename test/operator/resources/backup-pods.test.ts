@@ -106,9 +106,6 @@ test.each([
   ["0.8.0", 24, "24"],
   ["0.8.0", 0, "0"],
   ["0.8.0", undefined, undefined],
-  // A new flag would restart the archiver at the operator's upgrade.
-  ["0.7.0", 0, undefined],
-  ["0.7.0", 24, "24"],
 ])("an archiver of %s with verifyPeriodHours %s gets --verify-period-hours %s", (version, verifyPeriodHours, flag) => {
   const children = archiverChildren({ ...placeOf({}), version }, { ...S3, verifyPeriodHours }, "hash");
   expect(/--verify-period-hours (\d+)/.exec(argsOf(children.at(-1)?.object as ChildIntent))?.[1]).toBe(flag);

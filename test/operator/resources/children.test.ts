@@ -90,10 +90,8 @@ describe("the objects of a cluster", () => {
     expect(textAt(30)).not.toContain("stop-warming-seconds");
   });
 
-  test("nodes run without protected mode, and those of 0.7.0 keep their arguments", () => {
-    const textAt = (version: string) => render(childrenOf(blueprintOf({}, { version })));
-    expect(textAt("0.9.0")).toMatch(/--protected-mode\s+- "false"/);
-    expect(textAt("0.7.0")).not.toContain("protected-mode");
+  test("nodes run without protected mode", () => {
+    expect(render(childrenOf(blueprintOf({})))).toMatch(/--protected-mode\s+- "false"/);
   });
 
   test("etcd members get no proxy variables, because their peer traffic would use the proxy", () => {
@@ -145,7 +143,7 @@ describe("the objects of a cluster", () => {
     expect(hashesOf(blueprintOf({ suspend: true, nodes: { replicas: 7 } }, { clusterDomain: "other" }))).toEqual(
       hashes,
     );
-    expect(hashesOf(blueprintOf({}, { version: "0.7.0" }))).toEqual([
+    expect(hashesOf(blueprintOf({}, { version: "0.8.0" }))).toEqual([
       hashes[0],
       expect.any(String),
       expect.any(String),

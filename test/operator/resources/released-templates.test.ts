@@ -11,11 +11,11 @@ import type { ClusterObservation, StatefulSet } from "../../../operator/controll
 import { DEFAULT_REQUESTS, MEMORY_LIMITED } from "../../../operator/resources/child-names.ts";
 import { importBuilders, renderChildren } from "../../platforms/children.ts";
 import { hasCommit, ProgramCopy } from "../../releases/program-copy.ts";
+import { NEWEST_RELEASE } from "../../releases/releases.ts";
 import { CLUSTER_ID, hashPassword, leads, observe, settings } from "../../support/operator/cluster-observations.ts";
 
 type Planner = Pick<typeof api, "clusterSpec"> & Pick<typeof planning, "planCluster">;
 
-const COMMIT = "4929c7fc";
 const { version } = PREVIOUS_RELEASE;
 const podTemplate = {
   labels: { team: "x" },
@@ -28,7 +28,7 @@ const SPECS: Readonly<Record<string, object>> = {
   defaults: { nodes: {} },
   "pod templates": { nodes: { podTemplate }, manager: { podTemplate }, etcd: { managed: { podTemplate } } },
   "fractional sizes": { nodes: { config: { cacheBytes: "1.5Gi" } }, etcd: { managed: { storage: { size: "1.5Gi" } } } },
-  "a low held level, and LevelDB": { featureLevel: "6", nodes: { storage: { engine: "LevelDB" } } },
+  "a held level, and an engine": { featureLevel: "7", nodes: { storage: { engine: "RocksDB" } } },
   zones: { nodes: { zones: [{ name: "a" }], storage: { storageClassName: "fast" } } },
 };
 const SPECS_WITH_SECRETS: Readonly<Record<string, object>> = {
@@ -50,22 +50,22 @@ function planChildren({ clusterSpec, planCluster }: Planner, written: object, an
   const sets: StatefulSet[] = ["etcd", "manager", "nodes"].map((role) => ({
     metadata: { name: `demo-${role}`, annotations },
   }));
-  const seen = observe(written, { sets, manager: leads(3, { featureLevel: 6, maxFeatureLevel: 7 }) });
+  const seen = observe(written, { sets, manager: leads(3, { featureLevel: 7, maxFeatureLevel: 8 }) });
   const images = { pika: `localhost/pika:${version}`, etcd: "localhost/etcd:earlier" };
-  const status = { clusterID: CLUSTER_ID, version, images, epoch: 7, featureLevel: "6" };
+  const status = { clusterID: CLUSTER_ID, version, images, epoch: 7, featureLevel: "7" };
   const observation: ClusterObservation = { ...seen, spec: clusterSpec.parse(written), live: { ...seen.live, status } };
   const fresh = { clusterId: CLUSTER_ID, clusterSecret: "", adminSecret: "" };
   const { children, desired } = planCluster({ observation, settings, fresh, hashPassword });
   return { children, desired };
 }
 
-describe.runIf(hasCommit(COMMIT, `the objects of release ${version}`))(
+describe.runIf(hasCommit(NEWEST_RELEASE, `the objects of release ${version}`))(
   `an operator upgrade leaves a cluster of ${version} alone`,
   () => {
     let copy: ProgramCopy;
     let released: Planner & NonNullable<Parameters<typeof renderChildren>[2]>;
     beforeAll(async () => {
-      copy = new ProgramCopy(COMMIT);
+      copy = new ProgramCopy(NEWEST_RELEASE);
       const planner = await import(copy.path("operator/controllers/cluster/core/plan-cluster.ts"));
       released = { ...(await importBuilders(copy)), ...planner };
     }, 60_000);

@@ -25,9 +25,9 @@ export interface Shape {
   readonly slots: number;
   readonly replicas: number;
   readonly minInSyncReplicas: number;
-  /** If absent, the table is synchronous, unless the feature level is held. */
+  /** If absent, the table is synchronous. */
   readonly replication?: "Asynchronous" | undefined;
-  /** Holds the feature level at that of the previous release, which has no in-sync sets. */
+  /** Holds the feature level at that of the previous release. */
   readonly featureLevel?: number | undefined;
   readonly fsync: FsyncPolicy;
   readonly leaders: "Spread" | "Together";
@@ -62,11 +62,10 @@ export const MAX_OPEN_COMMANDS = 12;
 
 export const ONE_NODE = { nodes: 1, replicas: 1, minInSyncReplicas: 0 } as const;
 export const ASYNCHRONOUS = { replication: "Asynchronous", minInSyncReplicas: 0 } as const;
-/** At this level, a table is asynchronous, and `minInSyncReplicas` counts any followers. */
-export const WITHOUT_SETS = { replication: undefined, featureLevel: MIN_FEATURE_LEVEL } as const;
+export const PREVIOUS_LEVEL = { featureLevel: MIN_FEATURE_LEVEL } as const;
 
-export function isSynchronous({ replication, featureLevel }: Shape): boolean {
-  return replication === undefined && featureLevel === undefined;
+export function isSynchronous({ replication }: Shape): boolean {
+  return replication === undefined;
 }
 
 export class Cluster {

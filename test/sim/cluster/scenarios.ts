@@ -10,6 +10,7 @@ import { describeFinding } from "../../../operator/diagnosis/finding.ts";
 import { nodeOf, replicaOn } from "../../../operator/manager/core/together.ts";
 import { LOSS_WINDOW_MS } from "../../../operator/manager/failover/core/loss-window.ts";
 import { stageOf } from "../../../operator/manager/moves/core/move-marks.ts";
+import { withMinInSyncOnly } from "../../support/managers/cluster-states.ts";
 import { hasSucceeded } from "./clients.ts";
 import {
   ASYNCHRONOUS,
@@ -17,8 +18,8 @@ import {
   DETECTION_MS,
   isSynchronous,
   ONE_NODE,
+  PREVIOUS_LEVEL,
   type Shape,
-  WITHOUT_SETS,
 } from "./cluster.ts";
 import { FAULTS } from "./faults.ts";
 import type { Machine } from "./machine.ts";
@@ -220,9 +221,14 @@ async function cutThenDeath(cluster: Cluster): Promise<void> {
   await cluster.finish();
 }
 
-/** Two of three replicas have a write. One of the two dies, and the other loses power and restarts, sometimes twice. */
+/**
+ * Two of three replicas have a write, in a table with `minInSyncReplicas` and no in-sync sets yet.
+ * One of the two dies, and the other loses power and restarts, sometimes twice.
+ */
 async function powerCutBesideDeath(cluster: Cluster): Promise<void> {
   const { world, clients, network } = cluster;
+  void cluster.managers.session?.change((state) => withMinInSyncOnly(state, 1));
+  Object.assign(cluster.shape, { minInSyncReplicas: 1 });
   await world.pass(EXCUSED_MS);
   const slot = present(cluster.slots[0], "a slot");
   const leader = present(cluster.leaderOf(slot), "a leader");
@@ -489,7 +495,7 @@ const NEEDED_SHAPES = new Map<unknown, (nodes: number, seed: number) => Partial<
   [slowReturn, () => ({ nodes: 3, replicas: 3, slots: 4, leaders: "Spread" })],
   [slowSuccessor, () => ({ replicas: 2, minInSyncReplicas: 0 })],
   [cutThenDeath, () => ({ ...ASYNCHRONOUS, replicas: 2 })],
-  [powerCutBesideDeath, (nodes) => ({ ...WITHOUT_SETS, nodes: Math.max(3, nodes), replicas: 3, minInSyncReplicas: 1 })],
+  [powerCutBesideDeath, (nodes) => ({ ...ASYNCHRONOUS, nodes: Math.max(3, nodes), replicas: 3 })],
 ]);
 
 /** Chooses a seed's story. `slowMachines` costs several times the CPU of a storm, so it replaces only one storm in twenty. */
@@ -501,7 +507,7 @@ function drawStory(seed: number): Story | undefined {
 function chooseMode(seed: number): Partial<Shape> {
   // Shift the pattern every six seeds, because some stories choose their course by the seed's remainder.
   if ((seed + Math.floor(seed / 6)) % 3 !== 0) return {};
-  return seed % 5 === 0 ? WITHOUT_SETS : ASYNCHRONOUS;
+  return seed % 5 === 0 ? PREVIOUS_LEVEL : ASYNCHRONOUS;
 }
 
 /** @param story the name of the story to run. If absent, the seed chooses one. */

@@ -8,7 +8,7 @@ import { present } from "../../../node/base/assert.ts";
 import { every } from "../../../node/base/clock.ts";
 import { describeFinding } from "../../../operator/diagnosis/finding.ts";
 import { hasSucceeded } from "./clients.ts";
-import { type Cluster, type Shape, WITHOUT_SETS } from "./cluster.ts";
+import { ASYNCHRONOUS, type Cluster, type Shape } from "./cluster.ts";
 import { FAULTS } from "./faults.ts";
 import type { Machine } from "./machine.ts";
 import { MANAGER_HOSTS } from "./managers.ts";
@@ -153,7 +153,7 @@ const COURSES: Readonly<Record<string, Course>> = {
     },
   },
   minInSyncRaised: {
-    shape: () => ({ ...WITHOUT_SETS, replicas: 2, minInSyncReplicas: 0, fsync: "always" }),
+    shape: () => ({ ...ASYNCHRONOUS, replicas: 2, fsync: "always" }),
     isHealed: false,
     play: async (cluster) => {
       const { world, machines } = cluster;
@@ -162,7 +162,7 @@ const COURSES: Readonly<Record<string, Course>> = {
       for (const machine of others) machine.crash("kill");
       await world.pass(1000);
       await writeAndDie(cluster, leader);
-      Object.assign(cluster.shape, { minInSyncReplicas: 1 });
+      Object.assign(cluster.shape, { replication: undefined, minInSyncReplicas: 1 });
       cluster.putTable(2);
       await world.pass(200);
       for (const machine of others) machine.start();

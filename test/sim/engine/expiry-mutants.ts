@@ -65,11 +65,6 @@ export const EXPIRY_MUTANTS = inSuite("test/node/engine/transactions/expiry-refr
     ...NOT_WORTH,
   },
   "keep-while-ttls-shrink": { file: REFRESH, edits: [[" || balance < 0", ""]], ...NOT_WORTH },
-  "keep-before-level-8": {
-    file: "node/data-plane.ts",
-    edits: [["featureLevel: options.level() }", "featureLevel: 8 }"]],
-    ...NOT_ALLOWED,
-  },
   "keep-despite-eviction": {
     file: "node/data-plane.ts",
     edits: [["options.evictsByExpiry?.(table as TableId) !== true", "true"]],

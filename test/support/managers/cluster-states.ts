@@ -3,7 +3,12 @@
 import type { RegisterRequest, TableSpec } from "../../../node/meta/api/manager-api.ts";
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
-import { type ClusterState, emptyState, type ObservedPosition } from "../../../operator/manager/core/cluster-state.ts";
+import {
+  type ClusterState,
+  emptyState,
+  type ObservedPosition,
+  type TableRecord,
+} from "../../../operator/manager/core/cluster-state.ts";
 import { putCluster, putTable } from "../../../operator/manager/core/desired-state.ts";
 import { withLevel } from "../../../operator/manager/core/feature-level.ts";
 import type { PlanContext } from "../../../operator/manager/core/plan.ts";
@@ -83,4 +88,20 @@ export function planContext(
     positionOf: () => over.position ?? { term: 1, index: 1, state: 0 },
     ...over,
   };
+}
+
+/**
+ * Gives the asynchronous tables `minInSyncReplicas`, which the API would refuse. They then stay as a table is before its in-sync sets
+ * have begun: after that field was added, or after the migration of metadata below level 8.
+ */
+export function withMinInSyncOnly(state: ClusterState, minInSyncReplicas: number): ClusterState {
+  const change = (record: TableRecord): TableRecord => ({
+    ...record,
+    spec: { ...record.spec, minInSyncReplicas },
+    table: { ...record.table, minInSyncReplicas },
+  });
+  const tables = [...state.tables].map(
+    ([id, record]) => [id, record.spec.replication === "Asynchronous" ? change(record) : record] as const,
+  );
+  return { ...state, tables: new Map(tables) };
 }

@@ -29,7 +29,7 @@ import type { Liveness, Stall } from "../../../operator/manager/failover/livenes
 import type { LeaderSession } from "../../../operator/manager/leader-session.ts";
 import { VirtualClock } from "../clocks/virtual-clock.ts";
 import { CLUSTER, nodeIdOf } from "../topology-arbitrary.ts";
-import { registerRequest, tableSpec } from "./cluster-states.ts";
+import { registerRequest, tableSpec, withMinInSyncOnly } from "./cluster-states.ts";
 import { findRoute } from "./find-route.ts";
 import { createLoneSession, KEYS } from "./lone-session.ts";
 import { MemoryMetadata, MemoryMetadataStore } from "./memory-metadata-store.ts";
@@ -115,6 +115,14 @@ export class ScriptedNodes {
   /** Starts a cluster with `count` nodes and one table `t`, of 16 slots by default. All replicas are in sync. */
   static start(count: number, table: Partial<TableSpec> = {}, cluster: Partial<ClusterSpec> = {}) {
     return ScriptedNodes.#start(new ScriptedNodes(), { count, table, cluster });
+  }
+
+  /** Like `start`, but the table has no in-sync sets, even with `minInSyncReplicas`. */
+  static async startWithoutSets(count: number, table: Partial<TableSpec>, cluster: Partial<ClusterSpec> = {}) {
+    const { minInSyncReplicas, ...rest } = table;
+    const play = await ScriptedNodes.start(count, { ...rest, replication: "Asynchronous" }, cluster);
+    if (minInSyncReplicas) await play.session.change((state) => withMinInSyncOnly(state, minInSyncReplicas));
+    return play;
   }
 
   /** Like `start`, but with one node on each of the named machines. */

@@ -37,7 +37,7 @@ function listConditions(): [string, ConditionRow][] {
     return [[condition, { on, meaning: "Present while one of its reasons holds.", isOfFindings: true, reasons: {} }]];
   });
   return [...new Map([...Object.entries(CONDITIONS), ...ofRows])].map(([type, row]) => {
-    const prefix = row.isOfFindings || type === "EngineRecommended" || type === "FieldsRefused" ? "" : "False. ";
+    const prefix = row.isOfFindings || type === "FieldsRefused" ? "" : "False. ";
     // BackupHealthy gets no reasons from findings, because it uses the archiver's error codes instead.
     const found = reasonsOfFindings(
       (route, reason) =>

@@ -6,16 +6,15 @@ import { promiseInStep, type StepFacts } from "./step-promise.ts";
 interface Case extends Partial<Pick<StepFacts, "onVictim" | "isStarved">> {
   readonly fsync?: string;
   readonly mode?: string;
-  readonly featureLevel?: string;
   readonly edit?: Edit;
 }
 
 function promised(
   fault: FaultName,
   table: Spec,
-  { fsync = "everysec", mode = "Automatic", featureLevel, edit, ...facts }: Case = {},
+  { fsync = "everysec", mode = "Automatic", edit, ...facts }: Case = {},
 ) {
-  const cluster = { nodes: { config: { fsync } }, failover: { mode }, featureLevel };
+  const cluster = { nodes: { config: { fsync } }, failover: { mode } };
   const setup = { cluster, tables: { one: { clusterRef: { name: "swarm" }, ...table } } };
   const step = {
     fault,
@@ -36,15 +35,13 @@ const GUARDED = { replicas: 3, minInSyncReplicas: 1 };
 test.each<[Spec, Case, string]>([
   [{}, { fsync: "no" }, "none none none"],
   [{ replicas: 1 }, { fsync: "no" }, "none none none"],
-  [{}, { featureLevel: "7" }, "saved recent unsynced"],
+  [{ replication: "Asynchronous" }, {}, "saved recent unsynced"],
   [{ ...ASYNCHRONOUS, replicas: 1 }, {}, "none unsynced unsynced"],
   [{ ...ASYNCHRONOUS, replicas: 1 }, { fsync: "no" }, "none any any"],
   [ASYNCHRONOUS, {}, "saved recent unsynced"],
   [ASYNCHRONOUS, { fsync: "always" }, "saved saved none"],
   [ASYNCHRONOUS, { mode: "Manual" }, "none recent unsynced"],
   [GUARDED, {}, "none none none"],
-  [GUARDED, { featureLevel: "7" }, "none none unsynced"],
-  [GUARDED, { featureLevel: "7", fsync: "always" }, "none none none"],
   [CONSISTENT, { fsync: "no" }, "none none none"],
 ])("the manual's table of losses: %j with %j", (table, settings, wanted) => {
   const faults = ["kill", "power-cut", "power-cut-all"] as const;

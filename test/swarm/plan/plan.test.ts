@@ -113,13 +113,13 @@ test("each fault has a setup in which it is possible, and overlaps an edit only 
 
 test("WITH forces faults, edits, fields, workloads and kinds of connection", () => {
   const forced = parseForced(
-    "kill,pause watch readonly leaders=Together replicas=3 backup=any featureLevel=7 edit:consistency",
+    "kill,pause watch readonly leaders=Together replicas=3 backup=any featureLevel=8 edit:consistency",
   );
   for (const seed of [1, 2, 3]) {
     const { setup, steps, sequences, clients, restore } = drawPlan(seed, forced);
     expect(steps).toMatchObject([{ fault: "kill", edit: { table: "one", path: "consistency" } }, { fault: "pause" }]);
     expect(setup).toMatchObject({
-      cluster: { featureLevel: "7" },
+      cluster: { featureLevel: "8" },
       tables: { one: { leaders: "Together", replicas: 3 } },
     });
     expect(sequences.every(({ workload }) => workload === "watch")).toBe(true);

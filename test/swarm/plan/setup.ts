@@ -174,7 +174,7 @@ export function tableSettings(setup: Setup, table: string): TableSettings {
     replicas: spec.replicas ?? (isConsistent ? 3 : 2),
     minInSyncReplicas: spec.minInSyncReplicas ?? 0,
     isConsistent,
-    isSynchronous: declaredModeOf(spec) === "Synchronous" && setup.cluster.featureLevel === undefined,
+    isSynchronous: declaredModeOf(spec) === "Synchronous",
     isTogether: leadersOf(setup, table) === "Together",
     isRedirecting: spec.clientRouting === "Redirect",
     isStandalone: spec.clientRouting === "Standalone",

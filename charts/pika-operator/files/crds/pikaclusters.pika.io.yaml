@@ -125,7 +125,7 @@ spec:
               properties:
                 version:
                   type: string
-                  description: Version of Pika. Set it to upgrade the cluster. It cannot be newer than the operator, or older than 0.7.0. A cluster that runs an older version must be suspended first. If empty, a new cluster gets the operator's version and keeps it.
+                  description: Version of Pika. Set it to upgrade the cluster. It cannot be newer than the operator, or older than 0.8.0. A cluster that runs an older version must be suspended first. If empty, a new cluster gets the operator's version and keeps it.
                   maxLength: 64
                   pattern: ^(\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?)?$
                   default: ""
@@ -136,7 +136,7 @@ spec:
                   default: ""
                 featureLevel:
                   type: string
-                  description: Holds the feature level, so that an upgrade can be rolled back. If empty, the level rises automatically ten minutes after all processes run a newer version. The level never goes down. Version 0.8.0 can be held at 7 or 8.
+                  description: Holds the feature level, so that an upgrade can be rolled back. If empty, the level rises automatically ten minutes after all processes run a newer version. The level never goes down. Version 0.9.0 can be held at 8 or 9.
                   maxLength: 16
                   default: ""
                 inheritedMetadata:
@@ -251,7 +251,7 @@ spec:
                               x-kubernetes-int-or-string: true
                         engine:
                           type: string
-                          description: Storage engine of the nodes. Version 0.8.0 has only RocksDB, and refuses LevelDB. On version 0.7.0, nodes with the other engine restart and convert their data, one at a time, and each node keeps its engine if this is unset.
+                          description: "Storage engine of the nodes. LevelDB is refused: a node converts such data to RocksDB at its start."
                           enum:
                             - RocksDB
                             - LevelDB
@@ -1135,7 +1135,7 @@ spec:
                       default: 2
                     replaceAfterSeconds:
                       type: integer
-                      description: "Seconds after which the replicas of a node that stays down are rebuilt on the other nodes: at least 10, or 0 for never. If its machine no longer exists, its pod also gets a new volume, provided that the chart value rbac.replaceVolumes is set. Absent: 1800, and never below feature level 8."
+                      description: "Seconds after which the replicas of a node that stays down are rebuilt on the other nodes: at least 10, or 0 for never. If its machine no longer exists, its pod also gets a new volume, provided that the chart value rbac.replaceVolumes is set. Absent: 1800."
                       minimum: 0
                       maximum: 2592000
                       x-kubernetes-validations:
@@ -1551,7 +1551,7 @@ spec:
                       maxLength: 512
                 featureLevel:
                   type: string
-                  description: Feature level of the cluster. It never goes down. Level 8 needs version 0.8.0 or later.
+                  description: Feature level of the cluster. It never goes down. Level 9 needs version 0.9.0 or later.
                   maxLength: 16
                 clusterID:
                   type: string
@@ -1624,28 +1624,6 @@ spec:
                       type: string
                       description: Ready nodes and desired nodes, such as 3/3.
                       maxLength: 32
-                    engines:
-                      type: object
-                      description: Node counts for each storage engine. A node that has stored nothing yet may have no engine.
-                      properties:
-                        rocksDB:
-                          type: integer
-                          description: Number of nodes that use RocksDB.
-                          minimum: 0
-                          maximum: 9007199254740991
-                        levelDB:
-                          type: integer
-                          description: Number of nodes that use LevelDB.
-                          minimum: 0
-                          maximum: 9007199254740991
-                    converting:
-                      type: array
-                      description: The nodes that are converting their data to another storage engine.
-                      maxItems: 512
-                      items:
-                        type: string
-                        description: Name of the node's pod.
-                        maxLength: 253
                     zones:
                       type: array
                       description: Node counts for each zone.
@@ -1688,7 +1666,7 @@ spec:
                       maximum: 9007199254740991
                 openTables:
                   type: array
-                  description: The tables without a password. Present only before version 0.8.0, which waits for them.
+                  description: The tables without a password. Present only before version 0.8.0, because an upgrade from there waits for them.
                   maxItems: 4096
                   items:
                     type: string

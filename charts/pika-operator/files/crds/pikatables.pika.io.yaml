@@ -212,7 +212,7 @@ spec:
                   maximum: 7
                 replication:
                   type: string
-                  description: Synchronous acknowledges a write once the leader has synced it to disk and every in-sync follower has it. Asynchronous acknowledges it at once, and can lose it in a failure. Defaults to Synchronous. Below feature level 8, both run asynchronously. It can be changed.
+                  description: Synchronous acknowledges a write once the leader has synced it to disk and every in-sync follower has it. Asynchronous acknowledges it at once, and can lose it in a failure. Defaults to Synchronous. It can be changed.
                   enum:
                     - Synchronous
                     - Asynchronous
@@ -888,7 +888,7 @@ spec:
                   maximum: 9007199254740991
                 mode:
                   type: string
-                  description: The mode that is in effect. A table that is to be synchronous is Asynchronous below feature level 8, during a restore, and as a standby.
+                  description: The mode that is in effect. A table that is to be synchronous is Asynchronous during a restore, and as a standby.
                   enum:
                     - Synchronous
                     - Asynchronous

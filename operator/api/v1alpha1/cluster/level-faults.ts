@@ -1,7 +1,7 @@
 /** Checks `spec.featureLevel` of a PikaCluster against the levels at which its release can run. Pure. */
 
-import { hasTransition, THIS_RELEASE } from "../../../../node/base/transitions.ts";
-import { MAX_FEATURE_LEVEL, MIN_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
+import { matchRelease, THIS_RELEASE } from "../../../../node/base/transitions.ts";
+import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 
 export interface LevelFault {
   /** The name of the faulty field of the PikaCluster's `spec`. */
@@ -20,7 +20,9 @@ export function findLevelFaults(
     const reason = `this release knows feature levels up to ${MAX_FEATURE_LEVEL}; leave it out, or hold one of them`;
     return [{ field: "featureLevel", reason }];
   }
-  if (Number(featureLevel) >= MIN_FEATURE_LEVEL || !hasTransition({ version }, "minimumLevel")) return [];
-  const reason = `version ${version} cannot be held at level ${featureLevel}: set this field to "${MIN_FEATURE_LEVEL}", or remove it`;
+  // Each release runs at its own level, and at the one before.
+  const lowest = matchRelease({ version }).featureLevel - 1;
+  if (Number(featureLevel) >= lowest) return [];
+  const reason = `version ${version} cannot be held at level ${featureLevel}: set this field to "${lowest}", or remove it`;
   return [{ field: "featureLevel", reason }];
 }

@@ -38,18 +38,6 @@ const nodeCounts = z
     ready: z.int().min(0).optional().describe("Number of ready nodes."),
     updated: z.int().min(0).optional().describe("Number of nodes that run the desired revision."),
     summary: z.string().max(32).optional().describe("Ready nodes and desired nodes, such as 3/3."),
-    engines: z
-      .strictObject({
-        rocksDB: z.int().min(0).optional().describe("Number of nodes that use RocksDB."),
-        levelDB: z.int().min(0).optional().describe("Number of nodes that use LevelDB."),
-      })
-      .optional()
-      .describe("Node counts for each storage engine. A node that has stored nothing yet may have no engine."),
-    converting: z
-      .array(z.string().max(253).describe("Name of the node's pod."))
-      .max(MAX_LISTED_NODES)
-      .optional()
-      .describe("The nodes that are converting their data to another storage engine."),
     zones: z.array(zoneStatus).max(MAX_ZONES).meta(listMap("name")).optional().describe("Node counts for each zone."),
   })
   .describe("Counts of storage nodes.");
@@ -69,7 +57,7 @@ export const clusterStatus = z
       .string()
       .max(16)
       .optional()
-      .describe("Feature level of the cluster. It never goes down. Level 8 needs version 0.8.0 or later."),
+      .describe("Feature level of the cluster. It never goes down. Level 9 needs version 0.9.0 or later."),
     clusterID: z
       .string()
       .max(64)
@@ -102,7 +90,9 @@ export const clusterStatus = z
       .array(z.string().max(253).describe("Name of the table."))
       .max(MAX_TABLES)
       .optional()
-      .describe("The tables without a password. Present only before version 0.8.0, which waits for them."),
+      .describe(
+        "The tables without a password. Present only before version 0.8.0, because an upgrade from there waits for them.",
+      ),
     slots: slotCounts.optional(),
     move: z
       .strictObject({ percent: z.int().min(0).max(100).optional().describe("Percentage done, in steps of five.") })

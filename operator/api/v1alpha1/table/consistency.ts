@@ -27,7 +27,7 @@ export const CONSISTENT_IS_NOT_ASYNCHRONOUS =
 export const MIN_IN_SYNC_IS_NOT_ASYNCHRONOUS =
   "cannot be Asynchronous with minInSyncReplicas, which waits for followers: remove one of the two fields";
 
-/** The mode that the spec asks for. Below feature level 8, a table that asks for Synchronous runs asynchronously. */
+/** The mode that the spec asks for. */
 export function declaredModeOf({ consistency, replication = "Synchronous" }: ModeFields): TableMode {
   return consistency === "Consistent" ? consistency : replication;
 }
@@ -45,20 +45,7 @@ export function modeFieldsOf(spec: ModeFields): Pick<TableSpec, keyof ModeFields
   return { consistency, ...(replication && { replication }), ...(minInSyncReplicas ? { minInSyncReplicas } : {}) };
 }
 
-type ModeReply = Pick<TableReply, "spec" | "mode" | "nextMode" | "presentConsistency">;
-
-/** The mode that is in effect. Managers without the transition `synchronousTables` report only the consistency. */
-export function presentModeOf({ mode, presentConsistency, spec }: ModeReply): TableMode {
-  return mode ?? presentConsistency ?? spec.consistency;
-}
-
-/** The mode that the table is changing to. Undefined unless it is changing. */
-export function nextModeOf({ nextMode, presentConsistency, spec }: ModeReply): TableMode | undefined {
-  return nextMode ?? (presentConsistency && spec.consistency);
-}
-
 /** The table's mode for a list of tables, such as `synchronous` or `becoming consistent`. */
-export function describeMode(table: ModeReply): string {
-  const next = nextModeOf(table);
-  return (next === undefined ? presentModeOf(table) : `becoming ${next}`).toLowerCase();
+export function describeMode({ mode, nextMode }: Pick<TableReply, "mode" | "nextMode">): string {
+  return (nextMode === undefined ? (mode ?? "-") : `becoming ${nextMode}`).toLowerCase();
 }

@@ -20,7 +20,7 @@ export const tableStatus = z
       .enum(TABLE_MODES)
       .optional()
       .describe(
-        "The mode that is in effect. A table that is to be synchronous is Asynchronous below feature level 8, during a restore, and as a standby.",
+        "The mode that is in effect. A table that is to be synchronous is Asynchronous during a restore, and as a standby.",
       ),
     leaders: z
       .enum(LEADERS)

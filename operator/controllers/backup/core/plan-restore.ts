@@ -15,7 +15,7 @@ import { sourceOfRestore } from "../../../api/v1alpha1/table/restore-source.ts";
 import type { KubeObject } from "../../../kube/core/api-object.ts";
 import { INPUT_HASH } from "../../../resources/child-names.ts";
 import { findUnusableLimit } from "../../core/memory-limits.ts";
-import { isLevelTooLow } from "../../core/old-version.ts";
+import { isTooOld } from "../../core/old-version.ts";
 import { type Blocker, fail, retry } from "../../core/task.ts";
 import { isStuckEnding } from "../../pods/core/diagnose-pods.ts";
 import {
@@ -57,7 +57,7 @@ export function restoreMarkOf(
 
 /**
  * Returns the record of where the table is restored from, if it has yet to be sent to the managers.
- * Managers of earlier releases drop it at low feature levels, so a table that lacks it there would never count as applied.
+ * The managers of a cluster that is too old may drop it, so a table that lacks it there would never count as applied.
  */
 export function findUnsentSource(
   { live, spec, cluster }: TableObservation,
@@ -66,7 +66,7 @@ export function findUnsentSource(
   const source = spec.restore && sourceOfRestore(spec.restore, tableNameOf(live));
   if (!known) return source;
   const isFixed = known.restoreSource !== undefined && known.restore?.state === "restored";
-  const canStore = known.restoreSource !== undefined || !isLevelTooLow(cluster);
+  const canStore = known.restoreSource !== undefined || !isTooOld(cluster);
   return canStore && !isFixed && !isSameData(source, known.restoreSource) ? source : undefined;
 }
 

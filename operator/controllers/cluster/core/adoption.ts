@@ -13,7 +13,7 @@
  */
 
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
-import { hasTransition, THIS_RELEASE } from "../../../../node/base/transitions.ts";
+import { THIS_RELEASE } from "../../../../node/base/transitions.ts";
 import { TLS_MODES } from "../../../api/v1alpha1/cluster/client-tls.ts";
 import type { FoundCluster, StoreRefusal } from "../../../manager/core/store-refusal.ts";
 import { ADOPT, CLUSTER_ID } from "../../../resources/child-names.ts";
@@ -91,10 +91,5 @@ function hasRun(observation: ClusterObservation): boolean {
 
 function findAdoptable(observation: ClusterObservation, refusal: StoreRefusal | undefined): FoundCluster | undefined {
   if (refusal?.refusal !== "WrongCluster" || hasRun(observation)) return undefined;
-  const { clusterID, version = THIS_RELEASE.version } = observation.live.status ?? {};
-  const inText = hasTransition({ version }, "refusalWithFoundCluster")
-    ? undefined
-    : /are of cluster ([0-9a-f]{32}),/.exec(refusal.message)?.[1];
-  const found = inText === undefined ? refusal.found : { id: inText };
-  return found?.id === clusterID ? undefined : found;
+  return refusal.found?.id === observation.live.status?.clusterID ? undefined : refusal.found;
 }

@@ -1,15 +1,14 @@
 /**
- * Holds back a version under which a table must have a password or `access: Open`, and names the tables with neither. Pure.
+ * Holds back the upgrade of a cluster that is too old until each table has a password or `access: Open`. Pure.
  * The answer does not change while a manager restarts or the cluster is suspended, because the status records the open tables.
  */
 
 import { listSome } from "../../../../node/base/text/list-some.ts";
-import { hasTransition } from "../../../../node/base/transitions.ts";
 import { MAX_TABLES } from "../../../../node/meta/schemas.ts";
 import { declaresAccess } from "../../../api/v1alpha1/table/access.ts";
 import { PASSWORD_UNKNOWN } from "../../../api/v1alpha1/table/password-ref.ts";
 import type { ClusterObservation, ClusterStatus } from "../../core/cluster-observation.ts";
-import { runningVersionOf } from "../../core/old-version.ts";
+import { isTooOld, isUnsupported } from "../../core/old-version.ts";
 import { type Blocker, waitFor } from "../../core/task.ts";
 
 /** All names must fit into one condition message. `status.openTables` has the rest. */
@@ -17,7 +16,7 @@ const MAX_LISTED = 50;
 
 export function findOpenTablesFault(observation: ClusterObservation): Blocker | undefined {
   const { version } = observation.spec;
-  if (version === "" || !hasTransition({ version }, "declaredAccess") || !allowsOmission(observation)) return undefined;
+  if (version === "" || isUnsupported(version) || !isTooOld(observation.live)) return undefined;
   const names = listUndeclared(observation);
   if (names.length === 0) return undefined;
   return waitFor(
@@ -30,13 +29,8 @@ export function findOpenTablesFault(observation: ClusterObservation): Blocker | 
 
 /** Computes `status.openTables`. Only a cluster that has the upgrade ahead of it needs that field. */
 export function openTablesPartOf(observation: ClusterObservation): Pick<ClusterStatus, "openTables"> {
-  const openTables = allowsOmission(observation) ? listOpen(observation).slice(0, MAX_TABLES) : [];
+  const openTables = isTooOld(observation.live) ? listOpen(observation).slice(0, MAX_TABLES) : [];
   return openTables.length === 0 ? {} : { openTables };
-}
-
-function allowsOmission({ live }: ClusterObservation): boolean {
-  const version = runningVersionOf(live);
-  return version !== undefined && !hasTransition({ version }, "declaredAccess");
 }
 
 /** The tables that had no password when the managers last answered. */

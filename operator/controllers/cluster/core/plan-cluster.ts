@@ -6,12 +6,11 @@
 
 import { dropAbsent, isSameData } from "../../../../node/base/plain-data.ts";
 import { countOf } from "../../../../node/base/text/count-of.ts";
-import { hasTransition } from "../../../../node/base/transitions.ts";
+import { matchRelease } from "../../../../node/base/transitions.ts";
 import type { PutClusterRequest } from "../../../../node/meta/api/manager-api.ts";
 import { failoverOf } from "../../../api/v1alpha1/cluster/failover.ts";
 import { heldLevelOf } from "../../../api/v1alpha1/cluster/held-level.ts";
 import { findConfigFault, liveConfigOf, startFlagsOf } from "../../../api/v1alpha1/cluster/node-config.ts";
-import { hasUnstoredOptOut, holdForOptOuts } from "../../../api/v1alpha1/table/opt-outs.ts";
 import { clusterPlacementOf } from "../../../api/v1alpha1/table/placement.ts";
 import { SECRETS } from "../../../kube/secret-reader.ts";
 import { etcdReplicas } from "../../../resources/addresses.ts";
@@ -43,7 +42,6 @@ import {
   BLOCKED_RETRY_MS,
   type Blocker,
   COMPLETE,
-  CONVERTING_ENGINE,
   POLL_MS,
   retry,
   type TaskName,
@@ -55,7 +53,6 @@ import { diagnosePods, findBlockedSet } from "../../pods/core/diagnose-pods.ts";
 import { mayLoseNode } from "../../pods/core/node-budget.ts";
 import { wantedNodeCount } from "../../pods/core/node-count.ts";
 import { isReady, nodeChoices, podsOf, setChoice, setsOf } from "../../pods/core/node-sets.ts";
-import { chooseEngine, describeConverting, findConverting } from "../../pods/core/plan-engine.ts";
 import { currentSpread, planSpread, type SpreadPlan } from "../../pods/core/plan-spread.ts";
 import { outdatedPods, type PodRestart, planUpdate, type UpdatePlan } from "../../pods/core/plan-update.ts";
 import { guardSavedSets, listPlaceholders } from "../../replacement/core/claim-templates.ts";
@@ -89,7 +86,6 @@ import { isServiceExternal, listAnnounced, planExternalAccess } from "./external
 import { identify, isBootstrapped } from "./identity.ts";
 import { judgeRebuild } from "./metadata-rebuild.ts";
 import { type Release, releaseOf } from "./release.ts";
-import { withholdReplacement } from "./replacement-field.ts";
 import { findFieldFault, validateCluster } from "./validate-cluster.ts";
 
 /** Random values for a new cluster's id and Secrets. The plan ignores a value if the cluster already has that id or Secret. */
@@ -365,7 +361,6 @@ function resolve({ observation, settings }: PlanInput, clusterId: string): Clust
     hasDefaultRequests: hasDefaultRequests(observation),
     limits: observation.limits,
     omitsUserIds: settings.omitsUserIds,
-    engine: chooseEngine(observation, version),
     nodeFlags: startFlagsOf(spec.nodes.config, settings.nodeOptions),
   };
 }
@@ -454,22 +449,17 @@ function planPasswordOnly({ observation, hashPassword }: PlanInput, clusterId: s
   return { owner, generation, adopt, spec: { ...spec, adminPasswordHashes } };
 }
 
-/**
- * The limit on the feature level. While the PikaTables cannot be read, a limit that they may have caused stays.
- * A rollback holds the level too, because the managers would otherwise raise it until the first of them is replaced.
- */
+/** The limit on the feature level. A rollback holds the level, which the managers would otherwise raise until the first of them is replaced. */
 function planHeldLevel(
-  { spec, optOuts }: ClusterObservation,
-  { status, cluster, tables }: LeadingManager,
+  { spec }: ClusterObservation,
+  { status }: LeadingManager,
   { version }: Release,
 ): ReturnType<typeof heldLevelOf> {
   const held = heldLevelOf(spec);
-  const lowered = holdForOptOuts(held, status);
-  const mustWait = optOuts ? hasUnstoredOptOut(optOuts, tables) : cluster.spec?.featureLevel === lowered.featureLevel;
-  const isRollingBack =
-    hasTransition({ featureLevel: status.maxFeatureLevel ?? status.featureLevel }, "synchronousTables") &&
-    !hasTransition({ version }, "synchronousTables");
-  return mustWait || isRollingBack ? lowered : held;
+  const { featureLevel } = matchRelease({ version });
+  const ofManagers = matchRelease({ featureLevel: status.maxFeatureLevel ?? status.featureLevel });
+  const isRollingBack = featureLevel < ofManagers.featureLevel;
+  return isRollingBack ? { featureLevel: Math.min(held.featureLevel ?? featureLevel, featureLevel) } : held;
 }
 
 function planDesired(
@@ -493,7 +483,8 @@ function planDesired(
     adminPasswordHashes,
     nodeConfig: { ...liveConfigOf(spec.nodes.config, settings.nodeOptions), ...tlsConfigOf(observation) },
     ...planHeldLevel(observation, manager, releaseOf(observation, settings)),
-    ...failoverOf(withholdReplacement(observation)),
+    // The nodes of a suspended cluster are down on purpose, so the managers must not replace them.
+    ...failoverOf(spec.suspend ? { failover: { ...spec.failover, replaceAfterSeconds: 0 } } : spec),
     ...clusterPlacementOf(spec),
     ...(backup && { backup: { ...dropAbsent({ tables: backup.tables }), expectsHeld: true as const } }),
     ...(observation.machineZones && { machineZones: observation.machineZones }),
@@ -585,11 +576,6 @@ function judgeRole(observation: ClusterObservation, role: Role, wanted: number):
   const why = diagnosePods(observation, role);
   const counts = `${ready} of ${wanted} ${noun} are ready`;
   if (why) return waitFor(why.reason, `${counts}: ${why.message}`);
-  const converting = role === "node" ? findConverting(observation) : [];
-  if (ready + converting.length >= wanted) {
-    const which = converting.map(describeConverting).join(", ");
-    return waitFor(CONVERTING_ENGINE, `${counts}: ${which}; the pod's /readyz shows the progress`);
-  }
   return waitFor(reason, `${counts} (${nameOf(observation.live.metadata.name ?? "", role)})`);
 }
 

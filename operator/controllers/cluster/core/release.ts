@@ -10,12 +10,10 @@
 
 import coerce from "semver/functions/coerce.js";
 import isNewer from "semver/functions/gt.js";
-import { hasTransition, PREVIOUS_RELEASE, THIS_RELEASE } from "../../../../node/base/transitions.ts";
-import { ENGINE_FIELD } from "../../../api/v1alpha1/cluster/storage-engines.ts";
+import { matchRelease, PREVIOUS_RELEASE } from "../../../../node/base/transitions.ts";
 import type { ClusterObservation, LiveCluster } from "../../core/cluster-observation.ts";
 import {
   describeStoppedUpgrade,
-  isLevelTooLow,
   isStopped,
   isTooOld,
   isUnsupported,
@@ -70,14 +68,13 @@ export function findVersionFault({ live, spec }: Observed, { programVersion }: O
     );
   }
   const level = live.status?.featureLevel;
-  const { featureLevel: highestLevel } = hasTransition({ version }, "minimumLevel") ? THIS_RELEASE : PREVIOUS_RELEASE;
-  if (level === undefined || Number(level) <= highestLevel) return undefined;
+  if (level === undefined || Number(level) <= matchRelease({ version }).featureLevel) return undefined;
   return `spec.version: ${version} cannot run a cluster at feature level ${level}, and the level cannot be lowered: remove this field`;
 }
 
 /**
  * Returns the reason why the cluster cannot roll to `spec.version`. Returns undefined if it can, or if it is stopped.
- * The level and the engines come from the status, so that the answer stays the same while a manager restarts.
+ * The level comes from the status, so that the answer stays the same while a manager restarts.
  */
 export function findRollingFault(observation: ClusterObservation): Blocker | undefined {
   const { live, spec } = observation;
@@ -87,21 +84,11 @@ export function findRollingFault(observation: ClusterObservation): Blocker | und
   const refusal = `spec.version: a running cluster cannot go from ${running} to ${version}`;
   const stopped = describeStoppedUpgrade(version);
   if (isTooOld(live)) return fail("VersionTooOld", `${refusal}: ${stopped}`);
-  const gains = (name: Parameters<typeof hasTransition>[1]): boolean =>
-    hasTransition({ version }, name) && !hasTransition({ version: running }, name);
-  if (gains("minimumLevel") && isLevelTooLow(live)) {
-    const remedy = `wait for level ${PREVIOUS_RELEASE.featureLevel}. If spec.featureLevel held a lower one, raise it while spec.version is ${running}`;
-    return fail(
-      "UnsupportedVersion",
-      `${refusal} at feature level ${live.status?.featureLevel}: ${remedy}. Or ${stopped}`,
-    );
-  }
-  const levelDbCount = live.status?.nodes?.engines?.levelDB ?? 0;
-  if (!gains("onlyRocksDb") || levelDbCount === 0) return undefined;
-  return fail(
-    "UnsupportedVersion",
-    `${refusal} while ${levelDbCount} of its nodes use LevelDB: set spec.${ENGINE_FIELD} to RocksDB, which converts them first. Or ${stopped}`,
-  );
+  const isUpgrade = matchRelease({ version }).featureLevel > matchRelease({ version: running }).featureLevel;
+  const level = live.status?.featureLevel;
+  if (!isUpgrade || level === undefined || Number(level) >= PREVIOUS_RELEASE.featureLevel) return undefined;
+  const remedy = `wait for level ${PREVIOUS_RELEASE.featureLevel}. If spec.featureLevel held a lower one, raise it while spec.version is ${running}`;
+  return fail("UnsupportedVersion", `${refusal} at feature level ${level}: ${remedy}. Or ${stopped}`);
 }
 
 /** Returns the image for a Pika version: the repository of the operator's default image, with the version as its tag. */

@@ -6,15 +6,14 @@
  * - A missing or malformed Secret makes the reconcile wait.
  */
 
-import { hasTransition } from "../../../../node/base/transitions.ts";
 import { findLevelFaults } from "../../../api/v1alpha1/cluster/level-faults.ts";
 import { findConfigFault } from "../../../api/v1alpha1/cluster/node-config.ts";
-import { ENGINE_FIELD } from "../../../api/v1alpha1/cluster/storage-engines.ts";
 import { findPasswordFault } from "../../../api/v1alpha1/secret.ts";
 import { secretNames } from "../../../resources/child-names.ts";
 import { ADMIN_KEY } from "../../../resources/configuration.ts";
 import type { ClusterObservation, ClusterSpec, UserSecret } from "../../core/cluster-observation.ts";
 import { findNewUnusableLimit } from "../../core/memory-limits.ts";
+import { isUnsupported } from "../../core/old-version.ts";
 import type { OperatorSettings } from "../../core/settings.ts";
 import { type Blocker, COMPLETE, fail, type TaskResult, waitFor } from "../../core/task.ts";
 import { findClientTlsBlocker } from "../../tls/core/client-tls.ts";
@@ -25,6 +24,8 @@ import { findSpecFault } from "./external-addresses.ts";
 import { findOpenTablesFault } from "./open-tables.ts";
 import { findRollingFault, findVersionFault, releaseOf } from "./release.ts";
 import { describeRefused, partOf, type SpecFault } from "./spec-parts.ts";
+
+const ENGINE_FIELD = "nodes.storage.engine";
 
 type Declared = Pick<ClusterObservation, "live" | "spec">;
 
@@ -37,13 +38,15 @@ export function findFieldFault(declared: Declared, settings: OperatorSettings): 
   const blame = (reason: Parameters<typeof fail>[0], message: string | undefined, suspects: readonly string[]) =>
     message === undefined ? undefined : { blocker: fail(reason, message), suspects };
   const { version } = releaseOf(declared, settings);
-  const [held] = findLevelFaults(spec, version);
+  // A version that is too old may have a lower level and LevelDB. Refusing them would keep the cluster from being suspended.
+  const isOld = isUnsupported(version);
+  const [held] = isOld ? [] : findLevelFaults(spec, version);
   const option = findConfigFault(spec.nodes.config, settings.nodeOptions);
   const limit = findNewUnusableLimit(declared);
   return (
     blame("UnsupportedVersion", findVersionFault(declared, settings), ["version"]) ??
     (held && blame("NotSupported", `spec.${held.field}: ${held.reason}`, [held.field, "version"])) ??
-    blame("NotSupported", findEngineFault(spec, version), [ENGINE_FIELD, "version"]) ??
+    blame("NotSupported", isOld ? undefined : findEngineFault(spec, version), [ENGINE_FIELD, "version"]) ??
     (option && blame("InvalidSpec", `spec.nodes.config.${option.option} ${option.message}`, ["nodes.config"])) ??
     blame("InvalidSpec", findSpecFault(declared), [
       "service.announce",
@@ -85,7 +88,7 @@ export function validateCluster(observation: ClusterObservation, settings: Opera
 }
 
 function findEngineFault(spec: ClusterSpec, version: string): string | undefined {
-  if (spec.nodes.storage.engine !== "LevelDB" || !hasTransition({ version }, "onlyRocksDb")) return undefined;
+  if (spec.nodes.storage.engine !== "LevelDB") return undefined;
   return `spec.${ENGINE_FIELD}: nodes of ${version} have only RocksDB: set this field to RocksDB, or remove it`;
 }
 

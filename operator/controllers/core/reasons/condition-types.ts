@@ -71,8 +71,6 @@ const ROWS = {
     reasons: {
       Automatic: "True. Followers take over automatically.",
       Manual: "True. Followers take over after `pika failover`.",
-      FeatureLevelTooLow:
-        "False. A cluster of an earlier release is at feature level 1, where slots wait for their leader.",
     },
   },
   CredentialsApplied: {
@@ -280,23 +278,6 @@ const ROWS = {
     meaning:
       "Present while a clock is wrong or a slot's time is ahead of the clock. The message names the nodes and slots.",
     isOfFindings: true,
-    reasons: {},
-  },
-  EngineApplied: {
-    on: "PikaCluster",
-    meaning:
-      "Whether all nodes use `nodes.storage.engine`. Without that field, it is present only while a node reports a blocker.",
-    reasons: {
-      Applied: "True. Every node uses that engine, or will from its first write.",
-      ConvertingEngine:
-        "False. The nodes restart and convert in a rolling update. The message counts those that are done.",
-      WaitingForNodes: "Unknown. Not all nodes have reported their engine.",
-    },
-  },
-  EngineRecommended: {
-    on: "PikaCluster",
-    meaning:
-      "Present while the cluster could use RocksDB and `nodes.storage.engine` is unset. It does not affect `Ready`.",
     reasons: {},
   },
   TablesOrphaned: {

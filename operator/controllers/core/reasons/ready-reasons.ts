@@ -21,8 +21,6 @@ export const READY_REASONS = {
   CertManagerMissing: "The spec has `tls.certManager`, and cert-manager's CRD is not installed.",
   ClusterNotFound: "The PikaCluster of a table or backup does not exist in the same namespace, or is being deleted.",
   Conflict: "An older PikaTable has the same table name in this cluster. This wait becomes `Stalled` within a minute.",
-  ConvertingEngine:
-    "A node is down while it converts its data to another storage engine. This wait never becomes `Stalled`.",
   Creating: "The cluster's first objects or its certificates are being created.",
   DrainBlocked: "A scale-in cannot move the replicas off a node.",
   EtcdMemberLost: "An etcd member's volume is empty. The managers are replacing the member.",
@@ -83,7 +81,7 @@ export const READY_REASONS = {
     "`spec.version` is newer than the operator, is too old, or cannot be reached by a rolling update yet.",
   Updating: "A rolling update is restarting pods.",
   VersionTooOld:
-    "The cluster runs a version before 0.7.0, which the operator leaves alone. Suspend the cluster, set `spec.version`, and resume it.",
+    "The cluster runs a version before 0.8.0, which the operator leaves alone. Suspend the cluster, set `spec.version`, and resume it.",
   VolumeNotModified: "Kubernetes or the CSI driver does not accept `storage.volumeAttributesClassName`.",
   VolumeNotResized: "A volume cannot grow, because its StorageClass or a quota does not allow it.",
   VolumesNotReplaced:

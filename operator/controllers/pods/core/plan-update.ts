@@ -18,7 +18,6 @@ import { diagnosePod } from "./diagnose-pods.ts";
 import { claimNameOf, memberNamed } from "./node-places.ts";
 import { awaitsRestart, createdRevisionOf, isReady, podsOf, setsOf } from "./node-sets.ts";
 import { type BatchPlan, planBatch } from "./plan-batch.ts";
-import { describeConverting, findConverting } from "./plan-engine.ts";
 
 /** The roles, in the order in which they restart. */
 const ROLES: readonly Role[] = ["etcd", "manager", "node"];
@@ -232,11 +231,6 @@ function findRepairBlocker(
 ): string | undefined {
   const gap = setsOf(observation, role).find((set) => hasGap(observation, set));
   if (gap) return `a pod of ${nameOfSet(gap)} is being re-created`;
-  // Do not restart the broken node while another node converts its data to a new storage engine.
-  // The restart would start a second conversion, and the broken node would stay down for all of it.
-  const converting = role === "node" ? findConverting(observation) : [];
-  const other = converting.includes(broken.metadata.name ?? "") ? undefined : converting[0];
-  if (other !== undefined) return describeConverting(other);
   const all = podsOf(observation, role);
   const isNew = (pod: Pod) => isCurrent(observation, pod, { role, hash });
   const isOldGood = all.some((pod) => hashOf(pod) === hashOf(broken) && isNew(pod) === isNew(broken) && isReady(pod));

@@ -25,7 +25,6 @@ import type { OperatorSettings } from "../../core/settings.ts";
 import type { Blocker } from "../../core/task.ts";
 import { memberNamed } from "../../pods/core/node-places.ts";
 import { becameReadyMs, isReady, podsOf } from "../../pods/core/node-sets.ts";
-import { findConverting } from "../../pods/core/plan-engine.ts";
 import { currentSpread } from "../../pods/core/plan-spread.ts";
 import { isCurrent } from "../../pods/core/plan-update.ts";
 import { reportLastEnd } from "../../pods/core/pod-ends.ts";
@@ -36,7 +35,6 @@ import { findSmallUnbound, judgeClaims } from "../../volumes/core/plan-claims.ts
 import { volumesStatusOf } from "../../volumes/core/unbound-claims.ts";
 import type { ClaimFacts } from "../../volumes/core/volume-growth.ts";
 import { isMoving, judgeBalanced } from "./balance.ts";
-import { countEngines, reportEngines } from "./engine-status.ts";
 import { externalConditions, externalPartOf } from "./external-status.ts";
 import { reportFailovers } from "./failover-conditions.ts";
 import { judgeMemory } from "./judge-memory.ts";
@@ -91,7 +89,6 @@ function reportConditions(input: StatusInput): Required<Report> {
     { conditions },
     warningsOfCluster(observation, health),
     reportFailovers(observation),
-    reportEngines(observation, health),
     reportOrphans(observation),
     reportGrowth(observation),
     reportLastEnd(observation.pods, observation.nowMs),
@@ -225,7 +222,6 @@ function countNodes(
   const { live, spec } = observation;
   const pods = podsOf(observation, "node");
   const spread = plan.spread?.spread ?? currentSpread(observation);
-  const converting = findConverting(observation);
   const hash = plan.blueprint && inputHash(plan.blueprint, "node");
   // Count a pod as ready only if the managers do not report its node as down.
   // They notice a dead machine in seconds, while Kubernetes takes almost a minute.
@@ -250,8 +246,6 @@ function countNodes(
         ? (live.status?.nodes?.updated ?? 0)
         : pods.filter((pod) => isCurrent(observation, pod, { role: "node", hash })).length,
     summary: `${ready.length}/${desired}`,
-    ...countEngines(observation),
-    ...(converting.length === 0 ? {} : { converting }),
     ...(zones.length === 0 ? {} : { zones }),
   };
 }

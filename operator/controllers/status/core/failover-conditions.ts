@@ -1,7 +1,3 @@
-/** Builds the PikaCluster conditions that say whether failover is enabled, and that list failovers and lost writes. Pure. */
-
-import type { StatusReply } from "../../../../node/meta/api/manager-api.ts";
-import type { Condition } from "../../../kube/core/status-change.ts";
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
 import { makeCondition } from "../../core/conditions.ts";
 import { joinReports, keepConditions, type Report } from "../../core/health/notices.ts";
@@ -30,16 +26,7 @@ export function reportFailovers({ live, manager }: ClusterObservation): Report {
     const message = found.map(({ text }) => text).join("\n");
     return { conditions: [makeCondition(type, true, { reason: type, message })], notices };
   });
-  return joinReports([
-    { conditions: [judgeLevel(manager.status, manager.cluster.spec?.failover?.mode)] },
-    ...incidents,
-  ]);
-}
-
-/** Only a cluster of an earlier release can be at level 1, which has no failover. */
-function judgeLevel({ featureLevel }: StatusReply, mode: "Automatic" | "Manual" = "Automatic"): Condition {
-  const isEnabled = featureLevel > 1;
-  const effect = isEnabled ? "followers can take over" : "slots are unavailable while their leader is down";
-  const message = `at feature level ${featureLevel} ${effect}`;
-  return makeCondition("FailoverEnabled", isEnabled, { reason: isEnabled ? mode : "FeatureLevelTooLow", message });
+  const reason = manager.cluster.spec?.failover?.mode ?? "Automatic";
+  const enabled = makeCondition("FailoverEnabled", true, { reason, message: "followers can take over" });
+  return joinReports([{ conditions: [enabled] }, ...incidents]);
 }

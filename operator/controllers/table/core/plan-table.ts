@@ -3,8 +3,10 @@
 import { assert } from "../../../../node/base/assert.ts";
 import { dropAbsent } from "../../../../node/base/plain-data.ts";
 import { countOf, pluralize } from "../../../../node/base/text/count-of.ts";
-import type { TableDeclaration, TableReply } from "../../../../node/meta/api/manager-api.ts";
+import type { StatusReply, TableDeclaration, TableReply } from "../../../../node/meta/api/manager-api.ts";
+import { MIN_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { describeReadOnly } from "../../../../node/meta/tables/read-only.ts";
+import { withKeptPassword } from "../../../../node/meta/tables/table-access.ts";
 import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
 import { findStandbyAccessFault } from "../../../api/v1alpha1/table/access.ts";
 import { DEFAULT_CONSISTENT_REPLICAS, modeFieldsOf } from "../../../api/v1alpha1/table/consistency.ts";
@@ -12,7 +14,6 @@ import { findDistributionFault, findRangeChange, keyLayoutOf } from "../../../ap
 import { hasHeardNodes } from "../../../api/v1alpha1/table/eviction-guard.ts";
 import { findKeyCountChange, findKeyCountFault } from "../../../api/v1alpha1/table/key-count.ts";
 import { withLeaders } from "../../../api/v1alpha1/table/leaders.ts";
-import { asStoredBy } from "../../../api/v1alpha1/table/opt-outs.ts";
 import { tablePlacementOf } from "../../../api/v1alpha1/table/placement.ts";
 import { isDeclared } from "../../../api/v1alpha1/table/standby-spec.ts";
 import type { Condition } from "../../../kube/core/status-change.ts";
@@ -120,6 +121,20 @@ function suitsOldManagers(known: TableReply | undefined, spec: DeclaredSpec): bo
   const { replicaOf } = spec;
   const isPlainPromotion = replicaOf?.promote !== undefined && replicaOf.promote.expiries === undefined;
   return isPlainPromotion || isDeclared(known.spec, spec);
+}
+
+/**
+ * Returns `spec` in the form that the leading manager understands. One that is too old drops the newer fields, which would make the
+ * stored spec look outdated for ever. It also removes a password that is not sent again.
+ */
+function asStoredBy(
+  { featureLevel, maxFeatureLevel = featureLevel }: StatusReply,
+  spec: DeclaredSpec,
+  stored?: DeclaredSpec,
+): DeclaredSpec {
+  if (maxFeatureLevel >= MIN_FEATURE_LEVEL) return spec;
+  const { replication: _replication, access: _access, leaders, ...known } = withKeptPassword(spec, stored);
+  return leaders === "Together" ? { ...known, leaders } : known;
 }
 
 function planSpec(observation: TableObservation, known: TableReply | undefined, users: UsersPlan): TablePlan {

@@ -94,11 +94,6 @@ export function awaitsPromotion({ spec, status }: LiveTable): boolean {
   return hasReplicaOf && status?.standby?.promotedTime === undefined;
 }
 
-/** Whether the PikaTable says `replication: Asynchronous`, even if the rest of the spec cannot be parsed. */
-export function isOptedOut({ spec }: LiveTable): boolean {
-  return (spec as { readonly replication?: unknown } | undefined)?.replication === "Asynchronous";
-}
-
 export function tableAccessOf(live: LiveTable): TableAccess {
   return { name: tableNameOf(live), spec: (live.spec ?? {}) as TableAccess["spec"], status: live.status };
 }

@@ -1,10 +1,8 @@
 /** Builds the status of a PikaTable from its observed state and its plan. Pure. */
 
-import { hasTransition, THIS_RELEASE } from "../../../../node/base/transitions.ts";
 import type { TableReply } from "../../../../node/meta/api/manager-api.ts";
 import { countMarkOf } from "../../../../node/meta/tables/key-count.ts";
 import { specInForce } from "../../../api/v1alpha1/cluster/stored-spec.ts";
-import { presentModeOf } from "../../../api/v1alpha1/table/consistency.ts";
 import { presentLeadersOf } from "../../../api/v1alpha1/table/leaders.ts";
 import { isWritten } from "../../../kube/core/status-change.ts";
 import { PORTS } from "../../../resources/child-names.ts";
@@ -24,7 +22,6 @@ import {
   UNFILLED,
 } from "../../standby/core/standby-status.ts";
 import { judgePlaced } from "../../status/core/balance.ts";
-import { lastConvertedMs } from "../../status/core/engine-status.ts";
 import { judgeTablePasswords } from "../../status/core/password-warnings.ts";
 import { settleUsage, sizeText, tableUsageOf } from "../../status/core/usage.ts";
 import { judgeOrderedKeys, orderedKeysPartOf } from "./ordered-keys-status.ts";
@@ -84,7 +81,7 @@ function describeTable(observation: TableObservation, plan: TablePlan, report: R
   const { known } = plan;
   const previous = live.status ?? {};
   const replicas = known?.replicas ?? previous.replicas;
-  const mode = known ? presentModeOf(known) : previous.mode;
+  const mode = known?.mode ?? previous.mode;
   const leaders = known ? presentLeadersOf(known) : previous.leaders;
   const slots = known ? slotsOf(known) : slotsUnheard(observation);
   const heard = manager.kind === "Leads" ? tableUsageOf(known, manager.nodes) : undefined;
@@ -160,7 +157,6 @@ export function tableProgressOf(observation: TableObservation, { blocker, known 
     progressedMs: Math.max(
       lastSyncMs(manager),
       movesOf(manager)?.progressedMs ?? 0,
-      lastConvertedMs(observation.cluster, nowMs),
       (blocker?.reason === RESTORING && known?.restore?.reportedMs) || 0,
       lastCopiedMs(known),
     ),
@@ -168,7 +164,7 @@ export function tableProgressOf(observation: TableObservation, { blocker, known 
       ? { reason: SUSPENDED, message: `${manager.message}; the data is kept` }
       : {
           reason: "Ready",
-          message: `every slot has a leader, and every follower is in sync${noteHeldMode(observation)}`,
+          message: "every slot has a leader, and every follower is in sync",
         },
     // Never present `EtcdUnavailable` as a normal wait of a new table.
     // Here it means that etcd refused the leading manager's request.
@@ -178,13 +174,6 @@ export function tableProgressOf(observation: TableObservation, { blocker, known 
   // A `Conflict` (two PikaTables declare the same table) gets a short, fixed deadline.
   // Clear `progressedMs`, so that unrelated progress in the cluster does not extend that deadline.
   return { ...progress, deadlineMs: Math.min(progress.deadlineMs, CONFLICT_DEADLINE_MS), progressedMs: 0 };
-}
-
-/** Says so if the feature level keeps an explicit `replication: Synchronous` from taking effect. Otherwise returns "". */
-function noteHeldMode({ spec, manager }: TableObservation): string {
-  if (manager.kind !== "Leads" || spec.replication !== "Synchronous" || spec.consistency === "Consistent") return "";
-  if (hasTransition({ featureLevel: manager.status.featureLevel }, "synchronousTables")) return "";
-  return `; the table is asynchronous until the cluster has feature level ${THIS_RELEASE.featureLevel}`;
 }
 
 function movesOf(manager: TablesView) {

@@ -6,11 +6,11 @@
  */
 
 import type { V1NodeSelectorTerm } from "@kubernetes/client-node";
-import { REPLACEMENT_OWNER } from "../../../../node/meta/api/replacement-api.ts";
+import { REPLACEMENT_OWNER, resolveReplaceAfterSeconds } from "../../../../node/meta/api/replacement-api.ts";
+import { failoverOf } from "../../../api/v1alpha1/cluster/failover.ts";
 import type { KubeObject } from "../../../kube/core/api-object.ts";
 import { etcdReplicas } from "../../../resources/addresses.ts";
 import { CLUSTER_ID } from "../../../resources/child-names.ts";
-import { findReplaceAfterSeconds } from "../../cluster/core/replacement-field.ts";
 import type { Claim, ClusterObservation, Pod } from "../../core/cluster-observation.ts";
 import { diagnosePod } from "../../pods/core/diagnose-pods.ts";
 import { claimNameOf, memberNamed } from "../../pods/core/node-places.ts";
@@ -48,6 +48,11 @@ const HOSTNAME_LABEL = "kubernetes.io/hostname";
  * Network volumes have it too, so it does not prove that a volume is local.
  */
 const SELECTED_NODE = "volume.kubernetes.io/selected-node";
+
+/** Returns how long a member may be down before it is replaced. Undefined if automatic replacement is off. */
+export function findReplaceAfterSeconds({ spec }: ClusterObservation): number | undefined {
+  return resolveReplaceAfterSeconds(failoverOf(spec).failover ?? {});
+}
 
 /**
  * Lists the unschedulable pods whose volumes may be lost. The list is empty if automatic replacement is off.

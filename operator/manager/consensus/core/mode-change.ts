@@ -96,7 +96,7 @@ function step(state: ClusterState, record: TableRecord, context: ModeContext): S
 
 /** Ends the elections. The elected leader has every committed write, so it is the first member of a synchronous table's set. */
 function leave(state: ClusterState, record: TableRecord): Slots {
-  const isSynchronous = wantedModeOf(state, record) === "Synchronous";
+  const isSynchronous = wantedModeOf(record) === "Synchronous";
   return (state.assignments.get(record.table.id) ?? []).map(({ consensus: _, ...slot }) => {
     const markOf = (one: Replica) => {
       if (!isSynchronous || one.isLearner) return "out";

@@ -58,7 +58,7 @@ function isFull({ replicas }: SlotAssignment): boolean {
 
 function chooseSynchrony(state: ClusterState, record: TableRecord, view: WitnessView): Synchrony | undefined {
   const { id, synchrony } = record.table;
-  const wanted = wantedModeOf(state, record);
+  const wanted = wantedModeOf(record);
   if (wanted === "Asynchronous" || hasElections(state, id)) return undefined;
   if (wanted === "Consistent" || synchrony === "on") return synchrony;
   // A leader that serves in the term of its first members knows that the table is synchronous.

@@ -1,6 +1,5 @@
 /** Decides whether a table is synchronous, and sets `TopologyTable.synchrony` (docs/formats/metadata.md, "In-sync sets"). Pure. */
 
-import { hasTransition } from "../../../../node/base/transitions.ts";
 import type { TableMode, TableReply } from "../../../../node/meta/api/manager-api.ts";
 import type { TableId } from "../../../../node/meta/ids.ts";
 import { isMarked } from "../../../../node/meta/topology/in-sync-set.ts";
@@ -10,15 +9,15 @@ import { type ClusterState, type TableRecord, withEntry } from "../../core/clust
 import { withoutSet } from "./set-marks.ts";
 
 /** The mode that the table should have now. A restore and a standby's replicator wait for the followers by themselves. */
-export function wantedModeOf({ settings }: Pick<ClusterState, "settings">, { spec, table }: TableRecord): TableMode {
+export function wantedModeOf({ spec, table }: TableRecord): TableMode {
   if (table.consistency === "Consistent") return "Consistent";
   const isExempt = spec.replication === "Asynchronous" || table.isRestoring || table.standby !== undefined;
-  return isExempt || !hasTransition(settings, "synchronousTables") ? "Asynchronous" : "Synchronous";
+  return isExempt ? "Asynchronous" : "Synchronous";
 }
 
 /** The mode whose promise the table keeps now, and the mode that it is changing to. */
 export function describeMode(state: ClusterState, record: TableRecord): Pick<TableReply, "mode" | "nextMode"> {
-  const wanted = wantedModeOf(state, record);
+  const wanted = wantedModeOf(record);
   if (!state.assignments.has(record.table.id)) return { mode: wanted };
   const unelected = record.table.synchrony === "on" ? "Synchronous" : "Asynchronous";
   const mode = hasElections(state, record.table.id) ? "Consistent" : unelected;
@@ -51,6 +50,6 @@ export function withSynchrony(before: ClusterState, id: TableId, synchrony: Sync
 export function resetSynchrony(state: ClusterState, id: TableId): ClusterState {
   const record = state.tables.get(id);
   if (record === undefined || !state.assignments.has(id) || consensusOf(state, id) !== undefined) return state;
-  const wanted = wantedModeOf(state, record);
+  const wanted = wantedModeOf(record);
   return wanted === "Consistent" ? state : withSynchrony(state, id, wanted === "Synchronous" ? "on" : undefined);
 }

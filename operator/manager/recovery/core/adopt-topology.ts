@@ -25,7 +25,6 @@
  */
 
 import { isSameData } from "../../../../node/base/plain-data.ts";
-import { hasTransition } from "../../../../node/base/transitions.ts";
 import type { TableSpec } from "../../../../node/meta/api/manager-api.ts";
 import { type NodeId, type TableId, tableId } from "../../../../node/meta/ids.ts";
 import type { LeaseRules } from "../../../../node/meta/lease-rules.ts";
@@ -88,6 +87,8 @@ export interface AdoptionInput {
 const NO_START = "0".repeat(32);
 /** A stored topology below this feature level has no lease rules, and its leaders served without a lease. */
 const LEASES_LEVEL = 2;
+/** A stored topology below this feature level has neither synchronous nor protected tables, whatever their specs said. */
+const DECLARED_LEVEL = 8;
 /** A recovered record has no owner. The first caller that declares it becomes the owner. */
 const NOBODY = { owner: "", generation: 0 };
 
@@ -320,13 +321,13 @@ function replicationOf(table: TopologyTable, found: Topology): Pick<TableSpec, "
   if (table.synchrony !== undefined || table.consistency === "Consistent" || table.minInSyncReplicas)
     return { replication: undefined };
   const isExempt = slot === undefined || slot.consensus !== undefined || table.isRestoring || table.standby;
-  return isExempt || !hasTransition(found, "synchronousTables") ? {} : { replication: "Asynchronous" };
+  return isExempt || found.featureLevel < DECLARED_LEVEL ? {} : { replication: "Asynchronous" };
 }
 
 /** Infers `spec.access`. Returns nothing for a table without a password in a topology that does not mark protected tables yet. */
 function accessOf(table: TopologyTable, found: Topology): Pick<TableSpec, "access"> {
   if (table.passwordHashes.length > 0 || table.isProtected) return { access: undefined };
-  return hasTransition(found, "declaredAccess") ? { access: "Open" } : {};
+  return found.featureLevel >= DECLARED_LEVEL ? { access: "Open" } : {};
 }
 
 /**

@@ -5,7 +5,7 @@ import type { ClusterState, NodeRecord } from "../../core/cluster-state.ts";
 
 /** Returns how long a node may be down before it is replaced automatically. Undefined if automatic replacement is off. */
 export function replaceAfterSecondsOf({ settings }: ClusterState): number | undefined {
-  return resolveReplaceAfterSeconds(settings.desired?.spec.failover ?? {}, settings.featureLevel);
+  return resolveReplaceAfterSeconds(settings.desired?.spec.failover ?? {});
 }
 
 /** Whether the manager is draining the node to replace it automatically. */

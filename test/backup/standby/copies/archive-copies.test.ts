@@ -146,16 +146,6 @@ test("openReplayed fails with ScratchFull before reading a slot that is too larg
   await expect(copies.openReplayed({ ...step, copy }, signal)).rejects.toMatchObject(refusal);
 });
 
-test("a cluster that may be rolled back refuses a base copy of level 8, plain or replayed", async () => {
-  const held = { ...OPTIONS, level: () => 7 };
-  const newer = { ...base, level: 8 };
-  expect(await digestOf(await copies.openBase({ ...base, level: 7 }, signal), held)).toBe(digests.base);
-  expect(await digestOf(await copies.openBase(newer, signal))).toBe(digests.base);
-  const replayed = { ...step, copy: { ...present(step.copy, "the step's copy"), base: newer } };
-  for (const open of [() => copies.openBase(newer, signal), () => copies.openReplayed(replayed, signal)])
-    await expect(digestOf(await open(), held)).rejects.toThrow("needs feature level 8, and this cluster has 7");
-});
-
 test("a copy of an approximate slot, plain or replayed, fills an approximate slot and is refused by an exact one", async () => {
   const approximate = { ...OPTIONS, isApproximate: () => true };
   const table = { ...ORDERS, clusterId: "a".repeat(32), leaders: "Spread", keyCount: "Approximate" };

@@ -4,7 +4,6 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { nextTurn } from "../../../../node/base/clock.ts";
 import { OperatingError } from "../../../../node/base/errors.ts";
-import { MAX_FEATURE_LEVEL, MIN_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { findUnlisted, readExpiryIndex } from "../../../support/storage/stored-expiries.ts";
 import { cacheOf, forceStubs } from "../../../support/storage/stub-watch.ts";
@@ -140,9 +139,8 @@ test("no entry is kept without stubs, late in a key's life, or while TTLs often 
 });
 
 test.each([
-  ["at the highest level", {}, true],
-  ["while a rollback is possible", { level: () => MIN_FEATURE_LEVEL }, false],
-  ["in a table that evicts by expiry", { level: () => MAX_FEATURE_LEVEL, evictsByExpiry: () => true }, false],
+  ["by default", {}, true],
+  ["in a table that evicts by expiry", { evictsByExpiry: () => true }, false],
 ])("whether a node keeps entries %s", async (_, options, isKept) => {
   const node = await new TestDataPlane(new TestDisk(), options).lead(1);
   const { engine } = node.plane;

@@ -192,8 +192,8 @@ describe("a base copy installed on a leader", () => {
       code: "EntryTooNew",
       message: expect.stringContaining(`needs feature level ${MAX_FEATURE_LEVEL}`),
     });
-    // A replicator of 0.7.0 sends this mark before a long inline collection.
-    await write(6);
+    // A replicator of 0.8.0 sends this mark before a copy that may have kept expiry entries.
+    await write(8);
   });
 
   test.each([[[]], [[9, 0, 0, 0, 0, 0]], [[2, 0]]])("is refused if it contains a malformed key: %j", async (key) => {

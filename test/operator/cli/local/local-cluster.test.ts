@@ -129,22 +129,6 @@ describe("LocalCluster", () => {
     expect(asked).toBe(count);
   });
 
-  test("holds the feature level until the manager has a table's replication: Asynchronous", async () => {
-    const spec = { consistency: "Asynchronous", clientRouting: "Forward", slots: 4, replicas: 1 } as const;
-    const table = { ...SIZE, name: "orders", owner: "", generation: 1, spec: { ...spec, passwordHashes: [] } };
-    const sent: unknown[] = [];
-    const manager: Partial<ManagerPort> = {
-      status: async () => ({ ...statusOf(true), featureLevel: 7 }),
-      tables: async () => [table],
-      putCluster: async (request) => sent.push(request.spec.featureLevel),
-      putTable: async (_, request) => sent.push(request.spec.replication),
-    };
-    const tables = plan.tables.map((each) => ({ ...each, replication: "Asynchronous" as const }));
-    const { applied, clock } = setUp(manager, new VirtualClock(), tables);
-    await run(clock, applied);
-    expect(sent).toEqual([7, "Asynchronous", undefined]);
-  });
-
   test("retries while the manager is starting", async () => {
     let tries = 0;
     const { applied, clock } = setUp({
@@ -247,7 +231,7 @@ describe("LocalCluster", () => {
       spec: { ...spec, passwordHashes: [] },
     };
     const { applied, clock } = setUp({
-      tables: async () => [{ ...table, presentConsistency: "Consistent" }],
+      tables: async () => [{ ...table, mode: "Consistent", nextMode: "Asynchronous" }],
     });
     await expect(run(clock, applied)).rejects.toThrow("table orders is changing to Asynchronous");
   });

@@ -114,7 +114,7 @@ describe("planLocalCluster", () => {
       cluster("{nodes: {}}") + table("{clusterRef: {name: demo}, passwordSecretRef: {name: s, key: empty}}") + secret,
       "there is no Secret s with a value for empty",
     ],
-    [cluster('{nodes: {}, featureLevel: "6"}'), 'cannot be held at level 6: set this field to "7", or remove it'],
+    [cluster('{nodes: {}, featureLevel: "7"}'), 'cannot be held at level 7: set this field to "8", or remove it'],
     [cluster("{nodes: {storage: {engine: LevelDB}}}"), "spec.nodes.storage.engine: not supported: leave it out"],
   ])("refuses an invalid manifest with the field and the reason (case %#)", (text, message) => {
     expect(problemsOf(text).join("\n")).toContain(message);

@@ -45,8 +45,8 @@ test("status shows the state of the cluster, its nodes and its tables", async ()
 });
 
 test.each([
-  [8, 8, /^features {2}level 8: all features of version 0.8.0 are on; older versions cannot run this cluster$/m],
-  [7, 8, /level 7: all features of version 0.7.0 are on; .*level 8 follows .*unless spec.featureLevel/],
+  [9, 9, /^features {2}level 9: all features of version 0.9.0 are on; older versions cannot run this cluster$/m],
+  [8, 9, /level 8: all features of version 0.8.0 are on; .*level 9 follows .*unless spec.featureLevel/],
   [99, 99, /level 99: the cluster is newer than this program/],
 ])(
   "status explains feature level %i under a manager that supports level %i",
@@ -72,7 +72,7 @@ test("status puts problems and their remedies first and notes last, in text and 
   expect(text).toMatch(/^error: n is down.*^error: table t: .*OOM.*^warning: pod .*^cluster .*^n .* down .*^note: /ms);
   expect(text).toContain("pod \\x1b[2J\\nerror: forged\n");
   const json = JSON.parse(await printText(source, { processFindings, isJson: true }));
-  expect(Object.keys(json)).toEqual(["status", "nodes", "tables", "recommendations", "findings"]);
+  expect(Object.keys(json)).toEqual(["status", "nodes", "tables", "findings"]);
   expect(json.findings.map(({ reason }: { reason: string }) => reason)).toEqual([
     "SlotsLost",
     "NodeDown",

@@ -44,7 +44,7 @@ describe("a cluster of 0.5.0", () => {
     expect(kindsOf(cluster)).toEqual(["PodDisruptionBudget", "Secret"]);
     expect(cluster.plan).toMatchObject({ blueprint: undefined, desired: undefined, update: undefined });
     expect(cluster.states("Ready", "Stalled")).toEqual(["False VersionTooOld", "True VersionTooOld"]);
-    expect(cluster.message("Ready")).toMatch(/spec.suspend to true, set spec.version to 0.8.0/);
+    expect(cluster.message("Ready")).toMatch(/spec.suspend to true, set spec.version to 0.9.0/);
   });
 
   test("still gets a changed admin password and renewed certificates", () => {
@@ -59,7 +59,7 @@ describe("a cluster of 0.5.0", () => {
 
   test("gets a new version only once its pods are gone", () => {
     const cluster = open();
-    cluster.spec = { version: "0.8.0", suspend: true };
+    cluster.spec = { version: "0.9.0", suspend: true };
     for (const seen of [running(5), { sets: setsWith(0) }, { sets: setsWith(3), pods: [] }]) {
       cluster.next(seen);
       expect([cluster.status.version, ...cluster.states("Ready")]).toEqual(["0.5.0", "False VersionTooOld"]);
@@ -67,15 +67,15 @@ describe("a cluster of 0.5.0", () => {
     }
     cluster.next(STOPPED);
     cluster.next(STOPPED);
-    expect([cluster.status.version, ...cluster.states("Ready")]).toEqual(["0.8.0", "True Suspended"]);
+    expect([cluster.status.version, ...cluster.states("Ready")]).toEqual(["0.9.0", "True Suspended"]);
     expect(kindsOf(cluster)).toContain("StatefulSet");
   });
 
   test("starts no pod of the new version until the status has that version, because a status write can be lost", () => {
     const cluster = open();
-    cluster.spec = { version: "0.8.0" };
+    cluster.spec = { version: "0.9.0" };
     cluster.next(STOPPED);
-    expect([cluster.status.version, kindsOf(cluster)]).toEqual(["0.8.0", []]);
+    expect([cluster.status.version, kindsOf(cluster)]).toEqual(["0.9.0", []]);
     cluster.next(STOPPED);
     expect(kindsOf(cluster)).toContain("StatefulSet");
   });
@@ -84,16 +84,16 @@ describe("a cluster of 0.5.0", () => {
     const cluster = open();
     cluster.next(STOPPED);
     expect(kindsOf(cluster)).not.toContain("StatefulSet");
-    expect(cluster.message("Ready")).toContain("they have stopped, so set spec.version to 0.8.0");
+    expect(cluster.message("Ready")).toContain("they have stopped, so set spec.version to 0.9.0");
   });
 
   test("keeps its version while the spec holds its level, and then lets the managers raise the stored hold", () => {
     const cluster = open({ featureLevel: "5" });
-    cluster.spec = { version: "0.8.0", featureLevel: "5" };
+    cluster.spec = { version: "0.9.0", featureLevel: "5" };
     cluster.next(STOPPED);
     expect(cluster.status.version).toBe("0.5.0");
-    expect(cluster.message("Ready")).toContain('cannot be held at level 5: set this field to "7", or remove it');
-    cluster.spec = { version: "0.8.0" };
+    expect(cluster.message("Ready")).toContain('cannot be held at level 5: set this field to "8", or remove it');
+    cluster.spec = { version: "0.9.0" };
     cluster.next(STOPPED);
     cluster.next(STOPPED);
     const config = cluster.plan?.children.find(({ resource }) => resource.kind === "ConfigMap");
@@ -101,27 +101,40 @@ describe("a cluster of 0.5.0", () => {
   });
 });
 
-describe("a cluster of 0.7.0 whose spec asks for 0.8.0", () => {
-  const LEVEL_DB = { featureLevel: "7", nodes: { engines: { rocksDB: 2, levelDB: 1 } } };
-
+describe("a cluster of 0.8.0 whose spec asks for 0.9.0", () => {
   function upgrade(status: Partial<ClusterStatus>, seen: Partial<ClusterObservation>): Reconciles {
-    const cluster = clusterOf("0.7.0", status);
-    cluster.spec = { version: "0.8.0" };
+    const cluster = clusterOf("0.8.0", status);
+    cluster.spec = { version: "0.9.0" };
     cluster.next(seen);
     return cluster;
   }
 
-  test("rolls from level 7", () => {
-    expect(upgrade({ featureLevel: "7" }, running(7)).status.version).toBe("0.8.0");
+  test("rolls from level 8", () => {
+    expect(upgrade({ featureLevel: "8" }, running(8)).status.version).toBe("0.9.0");
   });
 
-  test.each([
-    [{ featureLevel: "6" }, "at feature level 6: wait for level 7"],
-    [LEVEL_DB, "while 1 of its nodes use LevelDB: set spec.nodes.storage.engine to RocksDB"],
-  ])("with the status %j is refused while it runs, and upgraded once it has stopped", (status, text) => {
-    const refused = upgrade(status, running(Number(status.featureLevel)));
-    expect([refused.status.version, ...refused.states("Stalled")]).toEqual(["0.7.0", "True UnsupportedVersion"]);
-    expect(refused.message("Stalled")).toContain(text);
-    expect(upgrade(status, STOPPED).status.version).toBe("0.8.0");
+  test("is refused at level 7 while it runs, and upgraded once it has stopped", () => {
+    const refused = upgrade({ featureLevel: "7" }, running(7));
+    expect([refused.status.version, ...refused.states("Stalled")]).toEqual(["0.8.0", "True UnsupportedVersion"]);
+    expect(refused.message("Stalled")).toContain("at feature level 7: wait for level 8");
+    expect(upgrade({ featureLevel: "7" }, STOPPED).status.version).toBe("0.9.0");
   });
+});
+
+test("a cluster of 0.8.0 that is held at level 7 is still managed", () => {
+  const cluster = clusterOf("0.8.0", { featureLevel: "7" }, { featureLevel: "7" });
+  cluster.next(running(7));
+  expect(kindsOf(cluster)).toContain("StatefulSet");
+  expect(cluster.plan?.desired?.spec.featureLevel).toBe(7);
+});
+
+test("a cluster of 0.7.0 on LevelDB can be suspended, but gets a new version only without that engine", () => {
+  const nodes = { storage: { engine: "LevelDB" } };
+  const cluster = clusterOf("0.7.0", { featureLevel: "6" }, { featureLevel: "6", nodes });
+  cluster.next(running(6));
+  expect(cluster.plan?.tooOld).toEqual({ isSpecValid: true });
+  cluster.spec = { version: "0.9.0", nodes };
+  cluster.next(STOPPED);
+  expect(cluster.status.version).toBe("0.7.0");
+  expect(cluster.message("Ready")).toContain("nodes of 0.9.0 have only RocksDB");
 });

@@ -28,7 +28,7 @@ interface Scene extends TableScene {
 }
 
 function see(spec: object, scene: Scene = {}): TableObservation {
-  const { version = "0.8.0", cluster, nowMs = NOW_MS } = scene;
+  const { version = "0.9.0", cluster, nowMs = NOW_MS } = scene;
   const { live } = observe({ nodes: {}, image: "pika:1", ...cluster });
   const status = { clusterID: CLUSTER_ID, epoch: 7, version };
   const access = "passwordSecretRef" in spec ? {} : { access: "Open" };

@@ -1,7 +1,5 @@
 import { expect, test } from "vitest";
 import { REPLACEMENT_OWNER } from "../../../../node/meta/api/replacement-api.ts";
-import { failoverOf } from "../../../../operator/api/v1alpha1/cluster/failover.ts";
-import { withholdReplacement } from "../../../../operator/controllers/cluster/core/replacement-field.ts";
 import type { ClusterObservation } from "../../../../operator/controllers/core/cluster-observation.ts";
 import type { SetPlacement } from "../../../../operator/controllers/replacement/core/plan-placement.ts";
 import { VolumeReplacer } from "../../../../operator/controllers/volumes/volume-replacer.ts";
@@ -17,11 +15,6 @@ function termOf(key: string, ...values: string[]) {
   return { matchExpressions: [{ key, operator: "In", values }] };
 }
 
-function leadsAt(featureLevel: number, members?: ReturnType<typeof memberReply>[]) {
-  const manager = leads(3, members && { members });
-  return { ...manager, status: { ...manager.status, featureLevel } };
-}
-
 interface Scene {
   readonly role?: "node" | "etcd";
   readonly spec?: object;
@@ -33,7 +26,6 @@ interface Scene {
    */
   readonly seen?: object;
   readonly now?: object;
-  readonly featureLevel?: number;
   readonly generation?: number;
   readonly readyCount?: number;
   readonly hasClaim?: boolean;
@@ -55,7 +47,7 @@ async function run(scene: Scene) {
   const annotations = { [ID_ANNOTATION]: CLUSTER_ID, "volume.kubernetes.io/selected-node": "m" };
   const metadata = { name: `data-${name}`, uid: "claim", annotations, finalizers: scene.finalizers };
   const claim = { metadata, spec: { volumeName: "pv" }, status: { phase: "Bound" } };
-  const manager = leadsAt(scene.featureLevel ?? 8, [memberReply(name, { ...REPLACED, ...scene.seen })]);
+  const manager = leads(3, { members: [memberReply(name, { ...REPLACED, ...scene.seen })] });
   const base = observe(spec, { pods, claims: hasClaim ? [claim] : [], manager } as Partial<ClusterObservation>);
   const live = base.live;
   const nodeAffinity = { required: { nodeSelectorTerms: scene.terms ?? [termOf("kubernetes.io/hostname", "m")] } };
@@ -115,7 +107,6 @@ test.each<[string, Scene, string[]]>([
 
 test.each<[string, Scene, string?]>([
   ["with replaceAfterSeconds 0", { spec: { failover: { replaceAfterSeconds: 0 } } }],
-  ["without replaceAfterSeconds at feature level 7", { spec: {}, featureLevel: 7 }],
   ["for an etcd member before the default time has passed", { spec: {}, role: "etcd", waitedMs: 1_799_000 }],
   ["and no permissions are demanded, if the spec does not ask for it", { spec: {}, isForbidden: true }],
   ["during a suspension", { spec: { ...FAILOVER, suspend: true } }],
@@ -145,19 +136,6 @@ test.each<[string, Scene, string?]>([
 ])("no volume is replaced %s", async (_, scene, reason = undefined) => {
   const { writes, result } = await run(scene);
   expect([writes, result?.reason]).toEqual([[], reason]);
-});
-
-test.each<[string, object, number, object | undefined]>([
-  ["is sent as it is", FAILOVER, 8, { replaceAfterSeconds: 60 }],
-  ["is left to the managers' default", {}, 8, undefined],
-  ["turns replacement off with 0", { failover: { replaceAfterSeconds: 0 } }, 8, { isReplacementOff: true }],
-  ["is turned off during a suspension", { ...FAILOVER, suspend: true }, 8, { isReplacementOff: true }],
-  ["is turned off during a suspension, also by default", { suspend: true }, 8, { isReplacementOff: true }],
-  ["is omitted at level 7 if it is 0", { failover: { replaceAfterSeconds: 0 } }, 7, undefined],
-  ["is omitted at level 7 during a suspension", { ...FAILOVER, suspend: true }, 7, undefined],
-])("`replaceAfterSeconds` %s", (_, spec, featureLevel, sent) => {
-  const { failover } = failoverOf(withholdReplacement(observe(spec, { manager: leadsAt(featureLevel) })));
-  expect(failover).toEqual(sent && { mode: "Automatic", detectionSeconds: 2, ...sent });
 });
 
 test("`replaceAfterSeconds` is 0 or at least 10", () => {

@@ -24,7 +24,7 @@ test("a backup request is idempotent, and keeps its state across manager electio
   for (let i = 0; i < 2; i++) expect(await create(cluster, NIGHTLY)).toMatchObject({ state: "pending", isHeld: false });
   expect(cluster.play.state.epoch).toBe(epoch);
   await cluster.play.elect();
-  expect((await cluster.report()).wanted).toEqual([{ ...NIGHTLY, isHeld: false, lacksMoment: true }]);
+  expect((await cluster.report()).wanted).toEqual([{ ...NIGHTLY, isHeld: false }]);
   await cluster.report({ backups: [READY] });
   await cluster.play.pass(600);
   await cluster.play.elect();

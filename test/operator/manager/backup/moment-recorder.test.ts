@@ -51,7 +51,8 @@ test("a requested backup stays pending, and gets its point in time only once eve
   const reply = await play.post("/v1/backups", X);
   expect(reply).toMatchObject({ state: "pending", problem: { reason: "LeaderUnreachable" } });
   expect(reply).not.toHaveProperty("recordedMs");
-  expect(await wanted()).toMatchObject({ lacksMoment: true });
+  expect(await wanted()).toEqual(expect.objectContaining({ name: X.name }));
+  expect((await wanted())?.moment).toBeUndefined();
   await play.pass(100);
   write(20);
   silent.clear();

@@ -1,4 +1,4 @@
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
 import { present } from "../../../../node/base/assert.ts";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import { MAX_FEATURE_LEVEL, MIN_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
@@ -9,6 +9,7 @@ import {
   toTopology,
 } from "../../../../operator/manager/core/cluster-state.ts";
 import { migrate } from "../../../../operator/manager/core/migration.ts";
+import { withoutSet } from "../../../../operator/manager/in-sync/core/set-marks.ts";
 import { rebuildFrom } from "../../../../operator/manager/recovery/core/rebuild.ts";
 import type { MetadataStore } from "../../../../operator/manager/store/metadata-store.ts";
 import { encodeRecord } from "../../../../operator/manager/store/records.ts";
@@ -93,6 +94,30 @@ test.each([1, 2, 3, 4])(
     second.close();
   },
 );
+
+test("no topology of migrated metadata opens a table without a password", async () => {
+  const old = oldCluster(7, { tables: 200 });
+  const tables = [...old.tables].map(([id, record]) => {
+    const { isProtected: _, synchrony: __, ...table } = record.table;
+    return [id, { ...record, table }] as const;
+  });
+  const assignments = [...old.assignments].map(([id, slots]) => [id, slots.map(withoutSet)] as const);
+  const clock = new VirtualClock();
+  const stored = { ...old, tables: new Map(tables), assignments: new Map(assignments) };
+  const store = await storeWith(stored, new MemoryMetadataStore(new MemoryMetadata(clock)));
+  const session = await createLoneSession(store, {
+    clock,
+    managerLevels: () => [MAX_FEATURE_LEVEL],
+    probeLiveness: async () => "silent",
+  });
+  const publish = vi.spyOn(session.feed, "publish");
+  await session.load(CLUSTER);
+  await session.plan();
+  session.close();
+  const published = publish.mock.calls.map(([topology]) => [...topology.tables.values()]);
+  expect(new Set(published.flat().map(({ isProtected }) => isProtected))).toEqual(new Set([true]));
+  expect(published[0]).toHaveLength(200);
+});
 
 test("an old node that kept running through the migration must register again, and is refused", async () => {
   const clock = new VirtualClock();

@@ -10,8 +10,6 @@ import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 const EVEN = [6, 5, 5];
 const FAILOVER = "/v1/nodes/demo-nodes-0/failover";
 const HAND_OVER = "/v1/nodes/demo-nodes-0/hand-over";
-/** Below level 8, no slot has an in-sync set, even with `minInSyncReplicas`. The sets have tests of their own. */
-const WITHOUT_SETS = { featureLevel: 7 };
 const notesOf = (play: ScriptedNodes) => play.session.leadership.findings(play.state).map(describeFinding).join("\n");
 const grant = (play: ScriptedNodes, epoch = play.state.epoch) =>
   play.session.leadership.grant(play.state, { ...play.node(0), epoch });
@@ -32,7 +30,7 @@ describe("a failover", () => {
   ])(
     "is not delayed by a follower that is cut off from its leader, if that follower %s",
     async (_, table, meanwhile) => {
-      const play = await ScriptedNodes.start(3, table, WITHOUT_SETS);
+      const play = await ScriptedNodes.startWithoutSets(3, table);
       play.cut(0, 1);
       await meanwhile(play);
       play.node(0).pulse = "gone";
@@ -205,7 +203,7 @@ describe("a manual failover", () => {
       "last writes",
     ],
   ] as const)("needs --accept-data-loss when %s", async (...[, count, table, arrange, reason]) => {
-    const play = await ScriptedNodes.start(count, table, WITHOUT_SETS);
+    const play = await ScriptedNodes.startWithoutSets(count, table);
     await arrange(play);
     play.node(0).pulse = "gone";
     await play.pass(5000);

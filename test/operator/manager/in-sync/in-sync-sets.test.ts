@@ -79,7 +79,6 @@ describe("a table's mode", () => {
   test.each<[string, Partial<TableSpec>, object, string, string]>([
     ["names no mode", {}, {}, "Synchronous", "member member"],
     ["opts out", ASYNCHRONOUS, {}, "Asynchronous", "out out"],
-    ["is at level 7", {}, { featureLevel: 7 }, "Asynchronous", "out out"],
     ["is being restored", { restore: true }, {}, "Asynchronous", "out out"],
     ["is consistent", { consistency: "Consistent" }, {}, "Consistent", "out out out"],
   ])("of a new table that %s", async (...[, table, cluster, mode, marks]) => {

@@ -1,7 +1,6 @@
 /** A move keeps its old replica until the archiver releases it, or until the archive has stalled for too long. */
 
 import { expect, test } from "vitest";
-import { PREVIOUS_RELEASE } from "../../../../node/base/transitions.ts";
 import type { BackupReport } from "../../../../node/meta/api/backup-api.ts";
 import { ScriptedBackup } from "../../../support/managers/scripted-backup.ts";
 
@@ -48,9 +47,6 @@ test("on a full disk, the replica goes once the archive has not grown for a minu
   expect(scripted.play.holds).toEqual([2, 0]);
 });
 
-test.each([
-  ["the table has never had a window", undefined],
-  ["the archiver is of the previous release", { maxFeatureLevel: PREVIOUS_RELEASE.featureLevel }],
-])("a move does not wait if %s", async (_, report) => {
-  expect((await drainAfter(report)).play.holds).toEqual([2, 0]);
+test("a move does not wait if the table has never had a window", async () => {
+  expect((await drainAfter(undefined)).play.holds).toEqual([2, 0]);
 });

@@ -142,13 +142,8 @@ describe("a node that stays down", () => {
     expect(scene.pass(2000).draining).toEqual([]);
   });
 
-  test("is drained after 30 minutes by default, but not at the previous release's feature level", () => {
+  test("is drained after 30 minutes by default", () => {
     const scene = new Scene().fail(0);
-    const { settings } = scene.state;
-    scene.state = { ...scene.state, settings: { ...settings, featureLevel: 7 } };
-    scene.declare(undefined);
-    expect(scene.pass(2000).draining).toEqual([]);
-    scene.state = { ...scene.state, settings };
     scene.declare(undefined);
     expect(scene.pass(1800).draining).toEqual([]);
     expect(scene.pass(1).draining).toEqual([REPLACED]);

@@ -614,7 +614,7 @@ spec:
         app.kubernetes.io/component: manager
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
-        pika.io/input-hash: 43171deffd844d27f7050d9cfa51f07d4ca9667df4d75bf526349685e5d4dcee
+        pika.io/input-hash: a9ba46023f5ac1536ee953698191cb825ac413c1d67cd90f252cc75e51429fc8
     spec:
       serviceAccountName: demo-manager
       automountServiceAccountToken: false
@@ -770,7 +770,7 @@ spec:
         pika.io/pool: default
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
-        pika.io/input-hash: 15830c4f315567105d6fb084116f0ce5b98e10d634e666fad2fb75b452305900
+        pika.io/input-hash: a39284820c83e73a99a9de4cfa8dcf3893cafceb0e095deea7630dee56ada093
     spec:
       serviceAccountName: demo-nodes
       automountServiceAccountToken: false

@@ -315,7 +315,7 @@ spec:
         app.kubernetes.io/component: manager
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
-        pika.io/input-hash: 7b9c2a6520f0551a6b3f8420a9d9fa75a54612f609c3e9e81dbb1aab099d630d
+        pika.io/input-hash: eb32ff10ebc59dd306809608946e60ec917bc1bea9d908a2ffa344735f296273
     spec:
       serviceAccountName: demo-manager
       automountServiceAccountToken: false
@@ -492,7 +492,7 @@ spec:
         pika.io/zone: a
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
-        pika.io/input-hash: 9d660e054dae99532b71e15ae7ff53865b117bb32b18b695b250f8250418015f
+        pika.io/input-hash: 308038fe057e76bb1fac7ca06bcf0c7d92d0a368a79f35be57536229efed0b0c
     spec:
       serviceAccountName: demo-nodes
       automountServiceAccountToken: false
@@ -683,7 +683,7 @@ spec:
         pika.io/zone: b
       annotations:
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
-        pika.io/input-hash: 9d660e054dae99532b71e15ae7ff53865b117bb32b18b695b250f8250418015f
+        pika.io/input-hash: 308038fe057e76bb1fac7ca06bcf0c7d92d0a368a79f35be57536229efed0b0c
     spec:
       serviceAccountName: demo-nodes
       automountServiceAccountToken: false

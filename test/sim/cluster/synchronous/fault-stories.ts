@@ -214,7 +214,7 @@ export async function followerFailsWithoutManagers(cluster: Cluster): Promise<vo
 }
 
 /**
- * A table becomes synchronous under load, because the feature level rises or its manifest changes.
+ * A table becomes synchronous under load, because its manifest changes. A held feature level rises meanwhile.
  * In half of the seeds, a node fails at some step. Afterwards, the leader's isolation must lose no write.
  */
 export async function becomingSynchronous(cluster: Cluster, course: number): Promise<void> {

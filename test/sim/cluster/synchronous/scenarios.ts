@@ -2,7 +2,7 @@
 
 import { present } from "../../../../node/base/assert.ts";
 import { NUMBERS_BEGIN_MS } from "../../../../operator/manager/recovery/core/numbers.ts";
-import { ASYNCHRONOUS, type Cluster, ONE_NODE, type Shape, WITHOUT_SETS } from "../cluster.ts";
+import { ASYNCHRONOUS, type Cluster, ONE_NODE, PREVIOUS_LEVEL, type Shape } from "../cluster.ts";
 import type { SimulatedWorld } from "../world.ts";
 import { damagedDisk, damagedLastCopy } from "./damage-stories.ts";
 import {
@@ -51,7 +51,7 @@ const STORIES = new Map<Story, (nodes: number, course: number) => Partial<Shape>
   [plannedWork, (_, course) => (course % 3 !== 0 && course % 2 === 0 ? ONE_NODE : {})],
   [overloadedFollower, () => ({})],
   [followerFailsWithoutManagers, withWitness],
-  [becomingSynchronous, (_, course) => (course % 2 === 0 ? ASYNCHRONOUS : WITHOUT_SETS)],
+  [becomingSynchronous, (_, course) => (course % 2 === 0 ? ASYNCHRONOUS : { ...ASYNCHRONOUS, ...PREVIOUS_LEVEL })],
   [outThenDeath, withWitness],
   [lateLeader, () => ({ fsync: "no" })],
   [unsyncedSuccessor, () => ({ replicas: 2, fsync: "no" })],

@@ -2,7 +2,6 @@ import { expect, test } from "vitest";
 import type { TableReply } from "../../../../../node/meta/api/manager-api.ts";
 import { pikaTable } from "../../../../../operator/api/v1alpha1/pika-table.ts";
 import { declaredModeOf, describeMode } from "../../../../../operator/api/v1alpha1/table/consistency.ts";
-import { tableSpec } from "../../../../support/managers/cluster-states.ts";
 
 function parse(spec: object) {
   const head = { apiVersion: "pika.io/v1alpha1", kind: "PikaTable", metadata: { name: "orders" } };
@@ -34,11 +33,8 @@ test.each([
 
 test.each<[Partial<TableReply>, string]>([
   [{ mode: "Synchronous" }, "synchronous"],
-  [{ mode: "Asynchronous", spec: tableSpec({ replication: "Synchronous" }) }, "asynchronous"],
-  [{ mode: "Consistent", nextMode: "Synchronous", presentConsistency: "Consistent" }, "becoming synchronous"],
-  // Managers of 0.7.0 send no mode.
-  [{}, "asynchronous"],
-  [{ presentConsistency: "Asynchronous", spec: tableSpec({ consistency: "Consistent" }) }, "becoming consistent"],
+  [{ mode: "Asynchronous" }, "asynchronous"],
+  [{ mode: "Consistent", nextMode: "Synchronous" }, "becoming synchronous"],
 ])("the managers' reply decides which mode is shown (%#)", (reply, text) => {
-  expect(describeMode({ spec: tableSpec(), ...reply })).toBe(text);
+  expect(describeMode(reply)).toBe(text);
 });

@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import type { TableSpec } from "../../../../../node/meta/api/manager-api.ts";
 import { presentLeadersOf, withLeaders } from "../../../../../operator/api/v1alpha1/table/leaders.ts";
-import { asStoredBy } from "../../../../../operator/api/v1alpha1/table/opt-outs.ts";
 import { isDeclared } from "../../../../../operator/api/v1alpha1/table/standby-spec.ts";
 
 type Fields = Partial<TableSpec>;
@@ -40,12 +39,11 @@ test("a table that the managers have lost keeps the value in its status", () => 
   expect(withLeaders(specWith({ clientRouting: "Redirect" }), undefined, "Together").leaders).toBe("Together");
 });
 
-test("a restore that names Spread is sent again only to managers that would follow the source, and only while it runs", () => {
+test("a restore that names Spread is sent again, but only while it runs", () => {
   const stated = specWith({ restore: true, leaders: "Spread" });
   const [unnamed, named] = [restoring({}), restoring({ leaders: "Spread" })];
   const sent = withLeaders(stated, unnamed);
-  expect(isDeclared(unnamed.spec, asStoredBy({ featureLevel: 7, maxFeatureLevel: 8 }, sent))).toBe(false);
-  expect(isDeclared(unnamed.spec, asStoredBy({ featureLevel: 7 }, sent))).toBe(true);
+  expect(isDeclared(unnamed.spec, sent)).toBe(false);
   for (const { spec } of [unnamed, named])
     expect(isDeclared(spec, withLeaders(stated, { spec, restore: { state: "restored" } }))).toBe(true);
 });

@@ -39,14 +39,14 @@ interface Scene {
   readonly restore?: object;
   readonly status?: TableStatus;
   readonly known?: TableReply;
-  readonly level?: number;
+  readonly version?: string;
 }
 
 function seen({
   restore = { url: "s3://bucket", time: TIME },
   status = {},
   known,
-  level = 8,
+  version = "0.9.0",
 }: Scene = {}): TableObservation {
   const live = {
     metadata: { name: "orders", uid: "new", generation: 1 },
@@ -58,7 +58,7 @@ function seen({
     ...seeTable({ restore }, { known }),
     live,
     siblings: [live],
-    cluster: { ...cluster, status: { ...cluster.status, featureLevel: String(level) } },
+    cluster: { ...cluster, status: { ...cluster.status, version, epoch: 7 } },
   };
 }
 
@@ -77,14 +77,14 @@ const restoredFrom = (source: Record<string, string>): TableReply => ({
 });
 const restoredByHand = (timeMs: number): TableReply => ({ ...tableOf("old"), restore: restored(timeMs) });
 
-test("a restore's source is sent to the managers once their feature level supports it, and is not sent twice", () => {
+test("a restore's source is sent to the managers unless they are too old, and is not sent twice", () => {
   const sourceOf = (scene: Scene) => planTable(seen({ restore: FIRST, ...scene }), hashPassword).desired?.restoreSource;
   const source = { table: "orders", ...FIRST };
   expect(sourceOf({})).toEqual(source);
   const { spec } = planTable(seen(), hashPassword).desired ?? {};
   const known = { ...tableOf("new", restored(1)), generation: 1, spec } as TableReply;
   expect(sourceOf({ known, status: COMPLETED })).toEqual(source);
-  expect(findUnsentSource(seen({ restore: FIRST, level: 3 }), known)).toBeUndefined();
+  expect(findUnsentSource(seen({ restore: FIRST, version: "0.3.0" }), known)).toBeUndefined();
   expect(findUnsentSource(seen({ restore: FIRST }), restoredFrom(FIRST))).toBeUndefined();
 });
 

@@ -18,8 +18,8 @@ import {
 } from "../../../../support/operator/cluster-observations.ts";
 
 const [OLD, NEW] = ["a".repeat(32), "b".repeat(32)];
-const REFUSAL = refusalOfError(wrongCluster("/p", { id: OLD, version: "0.7.0", tlsMode: "required" }, NEW));
-const ADOPTED = { clusterID: OLD, adopted: { replacedID: NEW, version: "0.7.0", tlsMode: "Required" } } as const;
+const REFUSAL = refusalOfError(wrongCluster("/p", { id: OLD, version: "0.8.0", tlsMode: "required" }, NEW));
+const ADOPTED = { clusterID: OLD, adopted: { replacedID: NEW, version: "0.8.0", tlsMode: "Required" } } as const;
 
 function refusingManager(refusal: object | undefined): Pod {
   const lastState = { terminated: { exitCode: 1, message: JSON.stringify(refusal) } };
@@ -69,17 +69,11 @@ test("the status gets the adopted id, version and TLS mode before any child chan
   });
 });
 
-test("a manager of 0.7.0 names the cluster only in its text", () => {
-  const message = `the metadata under /p are of cluster ${OLD}, expected is ${NEW}; give another prefix`;
-  const pods = [refusingManager({ refusal: "WrongCluster", message })];
-  expect(plan({ annotation: OLD, pods, status: { version: "0.7.0" } }).clusterId).toBe(OLD);
-});
-
 test("a cluster whose version is too old is adopted only with spec.version", () => {
   const pods = [refusingManager(refusalOfError(wrongCluster("/p", { id: OLD, version: "0.6.0" }, NEW)))];
   const { clusterId, outcomes } = plan({ annotation: OLD, pods: [...readyPods("etcd", 3), ...pods] });
   expect(clusterId).toBe(NEW);
-  expect(chooseBlocker(outcomes)?.message).toContain("Also set spec.version to 0.8.0");
+  expect(chooseBlocker(outcomes)?.message).toContain("Also set spec.version to 0.9.0");
 });
 
 test.each<[string, Scene]>([
@@ -103,6 +97,9 @@ test("an adoption ends without the annotation, and starts no manager while an ea
   });
   expect(plan({ status: ADOPTED })).toMatchObject({ children: [], blocker: { reason: "Adopting" } });
   const { children, blueprint } = plan({ status: ADOPTED, pods: [] });
-  expect(children.find(({ resource }) => resource.kind === "ConfigMap")?.object.data).toEqual({ PIKA_CLUSTER_ID: OLD });
-  expect(blueprint?.version).toBe("0.7.0");
+  expect(children.find(({ resource }) => resource.kind === "ConfigMap")?.object.data).toEqual({
+    PIKA_CLUSTER_ID: OLD,
+    PIKA_RAISE_HELD_LEVEL: "true",
+  });
+  expect(blueprint?.version).toBe("0.8.0");
 });

@@ -1,4 +1,4 @@
-/** Tests that version 0.8.0 waits for the tables that have neither a password nor `access: Open`. */
+/** Tests that the upgrade of a cluster before 0.8.0 waits for the tables that have neither a password nor `access: Open`. */
 
 import { expect, test } from "vitest";
 import type { ClusterObservation, TableAccess } from "../../../../../operator/controllers/core/cluster-observation.ts";
@@ -17,7 +17,7 @@ const table = (name: string, spec: TableAccess["spec"] = {}, status: object = {}
 const running = (openTables: string[]) => ({ manager: leads(3, { featureLevel: 7 }), openTables });
 
 function upgrading(spec: object = {}): Reconciles {
-  const cluster = new Reconciles({ nodes: {}, version: "0.8.0", ...spec });
+  const cluster = new Reconciles({ nodes: {}, version: "0.9.0", ...spec });
   cluster.status = { ...cluster.status, version: "0.7.0", featureLevel: "7", epoch: 7 };
   return cluster;
 }
@@ -25,18 +25,19 @@ function upgrading(spec: object = {}): Reconciles {
 function waitsFor(cluster: Reconciles, seen: Partial<ClusterObservation>): string | undefined {
   cluster.next(seen);
   const names = /waits for the tables without a password \((.*?)\)/.exec(cluster.message("Ready") ?? "")?.[1];
-  expect(cluster.status.version).toBe(names === undefined ? "0.8.0" : "0.7.0");
+  expect(cluster.status.version).toBe(names === undefined ? "0.9.0" : "0.7.0");
   return names;
 }
 
-test("a running cluster waits until each table is declared open, or the managers have its password", () => {
-  const cluster = upgrading();
-  const open = running(["a", "b", "orphan"]);
-  expect(waitsFor(cluster, { ...open, tableAccess: [table("a"), table("b")] })).toBe("a, b, orphan");
+test("a cluster waits until each table that was open when it stopped has a password or is declared open", () => {
+  const cluster = upgrading({ version: "0.7.0" });
+  cluster.next({ ...running(["a", "b", "orphan"]), tableAccess: [table("a"), table("b")] });
+  cluster.spec = { version: "0.9.0", suspend: true };
+  expect(waitsFor(cluster, { ...SUSPENDED, tableAccess: [table("a"), table("b")] })).toBe("a, b, orphan");
   const tableAccess = [table("a", { access: "Open" }), table("b", WITH_PASSWORD)];
-  expect(waitsFor(cluster, { ...open, tableAccess })).toBe("b, orphan");
-  expect(waitsFor(cluster, { manager: { kind: "Unavailable", message: "" }, tableAccess })).toBe("orphan");
-  expect(waitsFor(cluster, { ...running(["a"]), tableAccess })).toBeUndefined();
+  expect(waitsFor(cluster, { ...SUSPENDED, tableAccess })).toBe("orphan");
+  cluster.next({ ...SUSPENDED, tableAccess: [...tableAccess, table("orphan", { access: "Open" })] });
+  expect(cluster.status.version).toBe("0.9.0");
 });
 
 test("a cluster that an earlier operator suspended goes by its PikaTables", () => {
@@ -49,7 +50,7 @@ test("a cluster that an earlier operator suspended goes by its PikaTables", () =
   ];
   expect(waitsFor(cluster, { ...SUSPENDED, tableAccess: [...closed, table("a")] })).toBe("a");
   cluster.next({ ...SUSPENDED, tableAccess: [...closed, table("a", WITH_PASSWORD)] });
-  expect(cluster.status.version).toBe("0.8.0");
+  expect(cluster.status.version).toBe("0.9.0");
 });
 
 test("a cluster that keeps its version does not wait", () => {

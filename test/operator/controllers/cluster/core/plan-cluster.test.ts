@@ -186,7 +186,7 @@ describe("blockers of a cluster", () => {
       { userSecrets: new Map([["s", { k: Buffer.from("p\n").toString("base64") }]]) },
       ["Wait", "SecretInvalid"],
     ],
-    ["a version that is newer than the operator", { version: "0.9.0" }, {}, ["Fail", "UnsupportedVersion"]],
+    ["a version that is newer than the operator", { version: "0.99.0" }, {}, ["Fail", "UnsupportedVersion"]],
     ["a new cluster of a version that is too old", { version: "0.6.0" }, {}, ["Fail", "UnsupportedVersion"]],
     [
       "an etcd TLS Secret without a CA",
@@ -413,7 +413,7 @@ test.each([
 
 test("with a refused spec, a running cluster gets only certificate renewals and PodDisruptionBudget updates", () => {
   const now = running(
-    { featureLevel: "9" },
+    { featureLevel: "99" },
     { manager: leads(3, { slots: { total: 8, withLeader: 8, underReplicated: 1, lost: 0 } }) },
   );
   const late = { ...now, nowMs: now.nowMs + 60 * 86_400_000 };
@@ -438,7 +438,7 @@ test("with another cluster's volume present, only certificates and PodDisruption
 
 test("a new cluster with a refused spec gets no child objects", () => {
   for (const over of [{ clusterSecret: undefined, adminSecret: undefined }, {}]) {
-    const made = plan(observe({ featureLevel: "9" }, over));
+    const made = plan(observe({ featureLevel: "99" }, over));
     expect(made).toMatchObject({ blueprint: undefined, certificates: undefined, children: [] });
     expect(chooseBlocker(made.outcomes)).toMatchObject({ kind: "Fail", reason: "NotSupported" });
   }
@@ -461,54 +461,31 @@ test("if the managers have a newer generation of the spec than the operator's ca
 
 test("spec.featureLevel is sent to the managers", () => {
   expect(plan(running()).desired).toBeUndefined();
-  expect(plan(running({ featureLevel: "7" })).desired?.spec).toMatchObject({ featureLevel: 7 });
+  expect(plan(running({ featureLevel: "8" })).desired?.spec).toMatchObject({ featureLevel: 8 });
+});
+
+test.each<[string, object, object | undefined]>([
+  ["is sent as it is", { failover: { replaceAfterSeconds: 60 } }, { replaceAfterSeconds: 60 }],
+  ["is left to the managers' default", {}, undefined],
+  ["turns replacement off with 0", { failover: { replaceAfterSeconds: 0 } }, { isReplacementOff: true }],
+  [
+    "is turned off during a suspension",
+    { failover: { replaceAfterSeconds: 60 }, suspend: true },
+    { isReplacementOff: true },
+  ],
+  ["is turned off during a suspension, also by default", { suspend: true }, { isReplacementOff: true }],
+])("`replaceAfterSeconds` %s", (_, spec, sent) => {
+  expect(plan(running(spec)).desired?.spec.failover).toEqual(
+    sent && { mode: "Automatic", detectionSeconds: 2, ...sent },
+  );
 });
 
 test("a rollback holds the feature level until a manager of the earlier version leads", () => {
   const planLimit = (version: string, maxFeatureLevel: number) => {
-    const manager = leads(3, { featureLevel: 7, maxFeatureLevel });
-    return plan({ ...running({ version }), manager, optOuts: new Set() }).desired?.spec.featureLevel;
+    const manager = leads(3, { featureLevel: 8, maxFeatureLevel });
+    return plan({ ...running({ version }), manager }).desired?.spec.featureLevel;
   };
-  expect([planLimit("0.7.0", 8), planLimit("0.7.0", 7), planLimit("0.8.0", 8)]).toEqual([7, undefined, undefined]);
-});
-
-describe("the feature level waits for replication: Asynchronous", () => {
-  function planLimit(state: {
-    readonly optOuts: readonly string[] | undefined;
-    readonly level?: number;
-    readonly isStored?: boolean;
-    readonly limit?: number;
-  }) {
-    const now = running();
-    const { manager } = now;
-    if (manager.kind === "Unavailable" || !manager.cluster.spec) throw new Error("a manager has the spec");
-    const { optOuts, level = 7, isStored, limit } = state;
-    const stored = isStored && { replication: "Asynchronous" as const };
-    const { desired } = plan({
-      ...now,
-      optOuts: optOuts && new Set(optOuts),
-      manager: {
-        ...manager,
-        status: { ...manager.status, featureLevel: level },
-        cluster: { ...manager.cluster, spec: { ...manager.cluster.spec, featureLevel: limit } },
-        tables: manager.tables.map((table) => ({ ...table, spec: { ...table.spec, ...stored } })),
-      },
-    });
-    return desired ? (desired.spec.featureLevel ?? "lifted") : "unchanged";
-  }
-
-  test.each([
-    [{ optOuts: [] }, "unchanged"],
-    [{ optOuts: ["orders"] }, 7],
-    [{ optOuts: ["orders"], limit: 7 }, "unchanged"],
-    [{ optOuts: ["orders"], limit: 7, isStored: true }, "lifted"],
-    [{ optOuts: ["not-created-yet"] }, "unchanged"],
-    [{ optOuts: ["orders"], level: 8 }, "unchanged"],
-    [{ optOuts: undefined }, "unchanged"],
-    [{ optOuts: undefined, limit: 7 }, "unchanged"],
-  ])("with %j, the limit is %s", (state, limit) => {
-    expect(planLimit(state)).toBe(limit);
-  });
+  expect([planLimit("0.8.0", 9), planLimit("0.8.0", 8), planLimit("0.9.0", 9)]).toEqual([8, undefined, undefined]);
 });
 
 test("nodes.config.compression becomes a node flag only if it is set", () => {

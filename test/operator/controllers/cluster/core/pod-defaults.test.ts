@@ -26,14 +26,14 @@ function plan(programVersion: string, children?: Children): Children {
 }
 
 const resourcesOf = ({ sets }: Children) => sets.map(({ spec }) => spec?.template.spec?.containers[0]?.resources);
-const recreate = (children: Children) => plan("0.7.0", { ...children, sets: [] });
+const recreate = (children: Children) => plan("0.8.0", { ...children, sets: [] });
 
-test.each(["0.6.0", "0.7.0"])(
+test.each(["0.6.0", "0.8.0"])(
   "a cluster created by %s keeps its pods' resources if all StatefulSets are deleted",
   (version) => {
     const created = plan(version);
     // Earlier operators put no annotation on the ConfigMap.
-    const upgraded = plan("0.7.0", { sets: created.sets });
+    const upgraded = plan("0.8.0", { sets: created.sets });
     expect(resourcesOf(upgraded)).toEqual(resourcesOf(created));
     expect(resourcesOf(recreate(upgraded))).toEqual(resourcesOf(created));
     expect(resourcesOf(recreate(recreate(created)))).toEqual(resourcesOf(created));
@@ -42,5 +42,5 @@ test.each(["0.6.0", "0.7.0"])(
 
 test("nodes without a memory limit get none if their StatefulSets are deleted", () => {
   const sets = plan("0.6.0").sets.map((set) => ({ ...set, metadata: { ...set.metadata, annotations: {} } }));
-  expect(resourcesOf(recreate(plan("0.7.0", { sets })))).toEqual([undefined, undefined, undefined]);
+  expect(resourcesOf(recreate(plan("0.8.0", { sets })))).toEqual([undefined, undefined, undefined]);
 });

@@ -22,7 +22,7 @@ const GOOD = { nodes: { config: { cacheBytes: "1Gi" } }, backup: { url: "s3://b"
 
 function cluster(spec: object, accepted: object | undefined): LiveCluster {
   const { live } = observe();
-  const status = { ...live.status, epoch: 7, version: "0.8.0", acceptedSpec: accepted && JSON.stringify(accepted) };
+  const status = { ...live.status, epoch: 7, version: "0.9.0", acceptedSpec: accepted && JSON.stringify(accepted) };
   return { ...live, spec, status };
 }
 
@@ -49,7 +49,7 @@ test.each<[string, string, object]>([
   ["spec.nodes.config.cacheBites", "InvalidSpec", { nodes: { replicas: 5, config: { cacheBites: "1Gi" } } }],
   ["spec.nodes.config.fsync", "InvalidSpec", { nodes: { replicas: 5, config: { fsync: "x".repeat(300) } } }],
   ["spec.version", "UnsupportedVersion", { version: "9.0.0", image: "pika:9.0.0" }],
-  ["spec.featureLevel", "NotSupported", { featureLevel: "02", version: "0.8.0" }],
+  ["spec.featureLevel", "NotSupported", { featureLevel: "02", version: "0.9.0" }],
   ["spec.tls.extraHosts", "InvalidSpec", { tls: { extraHosts: ["a:1"] }, service: { type: "LoadBalancer" } }],
   ["spec.service.announce.type", "InvalidSpec", { service: { announce: {} } }],
 ])(
@@ -106,7 +106,10 @@ test("if the admin Secret is missing, spec changes still reach the managers, wit
 
 test("a new admin password is sent to the managers even if the rest of the spec is refused", () => {
   const sets = [{ metadata: { name: "demo-manager" } }];
-  const { plan } = reconcile(settle({ ...SCALED, featureLevel: "9" }, undefined), { sets, adminSecret: base64("new") });
+  const { plan } = reconcile(settle({ ...SCALED, featureLevel: "99" }, undefined), {
+    sets,
+    adminSecret: base64("new"),
+  });
   expect(plan.desired?.spec).toEqual({ nodes: 3, adminPasswordHashes: ["hash of new"] });
 });
 

@@ -367,16 +367,16 @@ describe("failover", () => {
   });
 
   test("a raised feature level is reported as irreversible, and a version downgrade is refused", () => {
-    expect(reconcileAgain(at({ featureLevel: 7 }), at({})).events).toEqual([
-      "FeatureLevelRaised: the feature level is now 8, and cannot be lowered",
+    expect(reconcileAgain(at({ featureLevel: 8 }), at({})).events).toEqual([
+      "FeatureLevelRaised: the feature level is now 9, and cannot be lowered",
     ]);
-    const back = at({}, { version: "0.7.0" });
-    const live = { ...back.live, status: { ...back.live.status, featureLevel: "8" } };
+    const back = at({}, { version: "0.8.0" });
+    const live = { ...back.live, status: { ...back.live.status, featureLevel: "9" } };
     expect(reconcile({ ...back, live }).condition("Stalled")).toMatch(/UnsupportedVersion: .*cannot be lowered/);
   });
 
   test("a new cluster has no feature level until its managers have the spec, so no rise is reported", () => {
-    const manager = leads(3, { featureLevel: 7 });
+    const manager = leads(3, { featureLevel: 8 });
     const first = observe({}, { manager: { ...manager, cluster: { ...manager.cluster, owner: null, spec: null } } });
     expect(reconcile(first).status.featureLevel).toBeUndefined();
     expect(reconcileAgain(first, at({})).events.join()).not.toContain("FeatureLevelRaised");

@@ -389,7 +389,7 @@ test("a table reports a change of its consistency mode, or the loss of a majorit
   // While the nodes start for the first time, a missing majority is no incident.
   expect(reconcile(lost)).toEqual(["WaitingForLeaders", "WaitingForLeaders"]);
   reconcile({});
-  expect(reconcile({ presentConsistency: "Asynchronous" })).toEqual([
+  expect(reconcile({ presentConsistency: "Asynchronous", mode: "Asynchronous", nextMode: "Consistent" })).toEqual([
     "ChangingConsistency",
     "AllSlotsLed",
     "Normal ChangingConsistency",
@@ -542,21 +542,6 @@ describe("spec.replication", () => {
   test("the same generation is sent again with the field, once the leading manager stores it", () => {
     const made = plan(observeAt({ replication: "Asynchronous" }, { featureLevel: 7, maxFeatureLevel: 8 }));
     expect(made.desired).toMatchObject({ generation: 2, spec: { replication: "Asynchronous" } });
-  });
-
-  test.each([
-    [7, "Asynchronous", true],
-    [8, "Synchronous", false],
-  ] as const)("at level %i, the status of an explicitly synchronous table says %s", (featureLevel, mode, isNoted) => {
-    const known = { ...stored, mode, spec: { ...stored.spec, replication: "Synchronous" as const } };
-    const observation = observeAt({ replication: "Synchronous" }, { featureLevel, maxFeatureLevel: 8 }, known);
-    const { status } = reportTable(observation, plan(observation));
-    const ready = status.conditions?.find(({ type }) => type === "Ready");
-    expect([status.mode, ready?.status, ready?.message.includes("until the cluster has feature level 8")]).toEqual([
-      mode,
-      "True",
-      isNoted,
-    ]);
   });
 
   test("a table is not ready while it becomes synchronous", () => {

@@ -39,7 +39,7 @@ interface Scene {
   readonly cluster?: object;
 }
 
-function see(spec: object, { secrets, known, cluster, version = "0.8.0" }: Scene = {}): TableObservation {
+function see(spec: object, { secrets, known, cluster, version = "0.9.0" }: Scene = {}): TableObservation {
   const encode = (values: Secrets[string]) =>
     values && Object.fromEntries(Object.entries(values).map(([key, text]) => [key, base64(text)]));
   const userSecrets = new Map(

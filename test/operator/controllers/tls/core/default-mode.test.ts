@@ -89,9 +89,9 @@ test.each<[string, object, Past, boolean]>([
 test("a cluster that adopts claims keeps their version, unless its spec names one", () => {
   const versionOf = (spec: object, recorded: string) =>
     releaseOf(seen(spec, { claims: [claim("node", { "pika.io/version": recorded })] }), settings).version;
-  expect([versionOf({}, "0.7.0"), versionOf({ version: "0.8.0" }, "0.7.0"), versionOf({}, "torn")]).toEqual([
-    "0.7.0",
+  expect([versionOf({}, "0.8.0"), versionOf({ version: "0.9.0" }, "0.8.0"), versionOf({}, "torn")]).toEqual([
     "0.8.0",
-    "0.8.0",
+    "0.9.0",
+    "0.9.0",
   ]);
 });

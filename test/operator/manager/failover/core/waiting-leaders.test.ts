@@ -12,7 +12,7 @@ import { ScriptedNodes } from "../../../../support/managers/scripted-nodes.ts";
  */
 async function restartBesideDeath(): Promise<[ScriptedNodes, LossView, LossView]> {
   const failover = { mode: "Manual", detectionSeconds: 2 } as const;
-  const play = await ScriptedNodes.start(3, { replicas: 3, minInSyncReplicas: 1 }, { failover, featureLevel: 7 });
+  const play = await ScriptedNodes.startWithoutSets(3, { replicas: 3, minInSyncReplicas: 1 }, { failover });
   play.node(0).pulse = "gone";
   await play.restart(1);
   await play.pass(3000);
