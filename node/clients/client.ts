@@ -24,7 +24,7 @@ export interface BufferUse {
 export interface Client extends PushReceiver {
   readonly session: ClientSession;
   readonly queue: ReplyQueue;
-  /** The call of the client's last blocking command. Its `isBlocked` says whether it is still waiting. */
+  /** The client's last blocking command, WAIT or WAITAOF. Its `isBlocked` says whether it is still waiting. */
   blocking: Pick<BlockingCall, "isBlocked" | "blockedCommand" | "unblock"> | undefined;
   /** The remote and the local `host:port` of the connection. */
   readonly address: string;

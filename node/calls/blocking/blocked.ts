@@ -590,12 +590,16 @@ export function reportRefusal({ refusal }: SlotExecutor, owner: LocalOwner): voi
  */
 export type Release = "timeout" | "error" | "restoring" | { readonly error: string };
 
+/** Returns the error of a blocked command that ends for another reason than a timeout. */
+export function releaseText(how: Exclude<Release, "timeout">): string {
+  if (typeof how === "object") return how.error;
+  return how === "error" ? UNBLOCKED : RESTORING;
+}
+
 /** Returns the reply of a blocked command that ends without being served. */
 export function releaseReply({ command, protocol }: CommandCall, how: Release): Buffer {
   return renderShort(protocol, (reply) => {
-    if (typeof how === "object") reply.error(how.error);
-    else if (how === "error") reply.error(UNBLOCKED);
-    else if (how === "restoring") reply.error(RESTORING);
+    if (how !== "timeout") reply.error(releaseText(how));
     else if (command.replyTimeout) command.replyTimeout(reply);
     else reply.nilArray();
   });

@@ -30,7 +30,7 @@ export interface WaitLimits {
   readonly sync?: { readonly leaderCount: number } | undefined;
 }
 
-interface WaitCounts {
+export interface WaitCounts {
   /** The first number of WAITAOF's reply: 1 if all leaders have synced the writes to disk, otherwise 0. Always 0 for WAIT. */
   readonly leaders: number;
   readonly followers: number;
@@ -75,20 +75,19 @@ export class ReplicaWaits {
     const { slots = [LED_SLOTS], signal, timeoutMs } = question;
     const endMs = clock.monotonicMs() + (timeoutMs || Number.POSITIVE_INFINITY);
     const mayBeLost = () => [...slots].some((slot) => routes.takeoverEpoch(table.id, slot) > writeEpoch);
-    for (let asked = question; table.exists && !mayBeLost();) {
+    for (let asked = question; table.exists && !mayBeLost() && !signal.aborted;) {
       const { epoch } = routes;
       const counts = await this.#askLeaders(table, asked);
       if (mayBeLost()) break;
-      const isEnough = counts.followers >= asked.count && counts.leaders >= (asked.sync?.leaderCount ?? 0);
-      if (isEnough || signal.aborted || !routes.hasFailover) return counts;
+      if (isEnough(counts, asked) || signal.aborted || !routes.hasFailover) return counts;
       if (epoch === routes.epoch) {
         // Treat the timeout as reached 2 ms early, because the timer that ended the leaders' wait may have fired slightly early.
         if (clock.monotonicMs() >= endMs - 2) return counts;
         await new Promise<void>((resolve) => routes.scheduleRetry(resolve));
       }
       const restMs = Math.ceil(endMs - clock.monotonicMs());
-      const atOnce = { count: 0, timeoutMs: 1, sync: question.sync && { leaderCount: 0 } };
-      if (timeoutMs > 0) asked = { ...question, ...(restMs > 0 ? { timeoutMs: restMs } : atOnce) };
+      if (timeoutMs > 0)
+        asked = { ...question, ...(restMs <= 0 && withoutWaiting(question)), timeoutMs: Math.max(1, restMs) };
     }
     return NOBODY;
   }
@@ -143,6 +142,15 @@ export class ReplicaWaits {
     const found = await this.#waitFollowers({ ...question, slots });
     return Buffer.from(typeof found === "number" ? `:${found}\r\n` : `*2\r\n:${found[0]}\r\n:${found[1]}\r\n`);
   }
+}
+
+export function isEnough(counts: WaitCounts, { count, sync }: WaitLimits): boolean {
+  return counts.followers >= count && counts.leaders >= (sync?.leaderCount ?? 0);
+}
+
+/** Returns the limits with which the same command reports the current counts, and waits for no replica. */
+export function withoutWaiting({ timeoutMs, sync }: WaitLimits): WaitLimits {
+  return { count: 0, timeoutMs, sync: sync && { leaderCount: 0 } };
 }
 
 /** Parses the arguments of a WAIT or WAITAOF from a peer. Returns undefined for any other command. An invalid number becomes NaN. */

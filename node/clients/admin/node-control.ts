@@ -5,7 +5,6 @@ import { Argv } from "../../base/argv.ts";
 import type { Clock } from "../../base/clock.ts";
 import { delay } from "../../base/clock.ts";
 import type { Calls } from "../../calls/calls.ts";
-import type { WaitLimits } from "../../calls/multi-slot/replica-waits.ts";
 import { commandNamed } from "../../commands/registry.ts";
 import { DATABASE_COUNT } from "../../meta/tables/databases.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
@@ -15,6 +14,7 @@ import { replicaLines } from "../commands/cluster/role.ts";
 import type { NodeControl } from "../commands/session.ts";
 import type { CommandPlan } from "../dispatch/command-plan.ts";
 import { createSentinelView } from "../sentinel/masters.ts";
+import { ReplicaWait } from "../state/replica-wait.ts";
 import type { ClientSession } from "../state/session.ts";
 import { type ZoneSource, zoneOf } from "./availability-zone.ts";
 import type { InfoText, TableCounts } from "./info.ts";
@@ -38,12 +38,12 @@ export interface NodeControlDeps {
 
 export function createNodeControl(session: ClientSession, deps: NodeControlDeps): NodeControl {
   const { clock, info, node, saves, statistics } = deps;
-  const wait = (limits: WaitLimits) => {
-    const { table } = session.access;
-    const { leaving, written, lane } = session;
-    session.hasWaited = true;
-    const writeEpoch = lane.takeWriteEpoch();
-    return deps.calls.waits.wait(table, { ...limits, slots: written.of(table.id), signal: leaving, writeEpoch });
+  const waitReplicas: NodeControl["waitReplicas"] = (limits) => {
+    const { access, written, lane, transaction } = session;
+    const { table } = access;
+    const writes = { slots: written.of(table.id), writeEpoch: lane.takeWriteEpoch() };
+    session.wait = new ReplicaWait(clock, !transaction.isExecuting);
+    return session.wait.run(limits, (asked, signal) => deps.calls.waits.wait(table, { ...asked, ...writes, signal }));
   };
   return {
     info: (sections) =>
@@ -78,9 +78,7 @@ export function createNodeControl(session: ClientSession, deps: NodeControlDeps)
     shutdown: () => node.onShutdown(),
     setActiveExpiry: (isOn) => node.setActiveExpiry(isOn),
     sleep: (durationMs) => delay(clock, durationMs),
-    waitReplicas: async (count, timeoutMs) => (await wait({ count, timeoutMs })).followers,
-    waitSynced: ({ leaders, followers }, timeoutMs) =>
-      wait({ count: followers, timeoutMs, sync: { leaderCount: leaders } }),
+    waitReplicas,
     now: () => {
       // Apply the same clock correction as key expiry does, because scripts compute absolute expiry times from TIME.
       const [wallMs, monotonicMs] = [clock.wallMs(), clock.monotonicMs()];

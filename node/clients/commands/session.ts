@@ -6,6 +6,7 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
+import type { WaitCounts, WaitLimits } from "../../calls/multi-slot/replica-waits.ts";
 import type { TableView } from "../../calls/tables.ts";
 import type { Command, LaterReply } from "../../commands/table/command.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
@@ -181,10 +182,8 @@ export interface CommandLatency {
   readonly cumulative: readonly (readonly [micros: number, count: number])[];
 }
 
-export interface SyncCounts {
-  readonly leaders: number;
-  readonly followers: number;
-}
+/** The counts for the reply to WAIT or WAITAOF, or an error text. Undefined if the client has left, and gets no reply. */
+export type WaitOutcome = WaitCounts | string | undefined;
 
 /** The node-level operations behind INFO, SHUTDOWN, SAVE, WAIT and similar commands. */
 export interface NodeControl {
@@ -207,16 +206,11 @@ export interface NodeControl {
   /** DEBUG SLEEP: resolves after `durationMs`. Unlike in Redis, it delays only the calling connection. */
   sleep(durationMs: number): Promise<void>;
   /**
-   * WAIT: waits until `count` followers have all of this connection's writes to its table. A `timeoutMs` of 0 means no timeout.
-   * Returns the lowest follower count among the slots that the connection wrote to.
+   * WAIT and WAITAOF: blocks the connection until enough replicas have all its writes to its table. Inside MULTI it only counts.
+   * The counts are the lowest among the slots that the connection wrote to.
    * If it wrote to no slot, or to too many to track, all of the table's slots are considered.
    */
-  waitReplicas(count: number, timeoutMs: number): Promise<number>;
-  /**
-   * WAITAOF: like `waitReplicas`, but counts only replicas that have synced the writes to disk.
-   * The result's `leaders` is 1 if all leaders involved have synced them.
-   */
-  waitSynced(wanted: SyncCounts, timeoutMs: number): Promise<SyncCounts>;
+  waitReplicas(limits: WaitLimits): Promise<WaitOutcome>;
   readonly sentinel: SentinelView;
   /** Returns the current time as whole milliseconds since 1970, plus the microseconds within that millisecond. */
   now(): { readonly ms: number; readonly micros: number };

@@ -17,7 +17,6 @@ import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { socketAddress } from "../../base/network/host-port.ts";
 import { noteChunk } from "../../base/network/large-reads.ts";
-import type { BlockingCall } from "../../calls/blocking/blocking-call.ts";
 import type { Caller } from "../../calls/lane.ts";
 import { NO_DEPENDENCY } from "../../calls/replies/dependencies.ts";
 import { errorReply } from "../../calls/replies/refusals.ts";
@@ -77,7 +76,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   readonly connectedMs: number;
   readonly address: string;
   readonly localAddress: string;
-  blocking: Pick<BlockingCall, "isBlocked" | "blockedCommand" | "unblock"> | undefined;
+  blocking: Client["blocking"];
   lastActiveMs: number;
   lastCommand = "NULL";
   hasNewInput = false;
@@ -197,7 +196,6 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
    */
   drain(isOverdue: boolean): void {
     this.#ending.isDraining = true;
-    this.session.endWaits();
     if (isOverdue) this.#ending.endInput();
     else this.#joinTurn();
   }
@@ -494,7 +492,7 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
     }
     this.#isRunning = false;
     time.end(isTimed ? this.lastActiveMs : clock.monotonicMs());
-    if (this.#state === "ready" && this.#ending.hasEnded) this.#state = "closing";
+    if (this.#ending.hasEnded) this.#closeIfStopped();
     this.#output.addRange(start, reply.length, count);
     if (this.#output.turnBytes > 0 || this.queue.hasUnlogged || this.#state !== "ready") this.#joinTurn();
     turn.isWriting = false;
@@ -594,9 +592,19 @@ export class Connection implements Client, Caller, TurnParticipant, MemoryUser, 
   }
 
   onInputEnd(): void {
-    if (this.#state === "ready") this.#state = "closing";
+    this.#closeIfStopped();
     this.#input.adjust();
     this.#joinTurn();
+  }
+
+  /**
+   * Starts to close a connection whose input has ended, if no command is left or CLIENT PAUSE holds the next one.
+   * Redis drops a paused command too. Its client has usually given up, and may have repeated it on another server.
+   */
+  #closeIfStopped(): void {
+    const isPaused =
+      this.#state === "untilWoken" && this.#source.isDeferred && this.#deps.dispatcher.awaitsUnpause(this);
+    if (this.#state === "ready" || isPaused) this.#state = "closing";
   }
 
   release(): void {

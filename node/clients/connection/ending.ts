@@ -1,6 +1,6 @@
 /**
  * Ends a connection when the client half-closes or closes its socket, or when the node drains it.
- * Commands that were already received are answered first. A blocking command that waits for data is cancelled.
+ * Commands that were already received are answered first. A command that is blocked, such as BLPOP or WAIT, is dropped.
  */
 
 import type { Clock, Timer } from "../../base/clock.ts";
@@ -64,7 +64,6 @@ export class Ending {
   endInput(): void {
     this.hasEnded = true;
     if (this.#connection.isClosed) return;
-    this.#connection.session.endWaits();
     this.leaveBlocked();
     this.#connection.onInputEnd();
   }
@@ -74,8 +73,9 @@ export class Ending {
   }
 
   drainIfAnswered(): void {
-    if (this.isDraining && !this.hasEnded && (this.#isAnswered || this.#connection.blocking?.isBlocked))
-      this.endInput();
+    if (!this.isDraining || this.hasEnded) return;
+    // A blocked WAIT goes on until the drain is overdue, because followers usually answer within that time.
+    if (this.#isAnswered || this.#connection.blocking?.blockedCommand !== undefined) this.endInput();
   }
 
   onSocketEnd(): void {

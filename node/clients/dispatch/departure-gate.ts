@@ -50,7 +50,7 @@ export class DepartureGate {
     const clients = this.#blocked.get(table);
     if (clients === undefined) return false;
     for (const client of clients) {
-      if (client.blocking?.isBlocked) return true;
+      if (client.blocking?.blockedCommand !== undefined) return true;
       clients.delete(client);
     }
     this.#blocked.delete(table);

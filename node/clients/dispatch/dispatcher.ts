@@ -168,6 +168,11 @@ export class Dispatcher {
     return this.isPaused(client, call.isWrite && !isHarmless);
   }
 
+  /** Whether the client waits for the end of CLIENT PAUSE. */
+  awaitsUnpause(client: Client): boolean {
+    return this.#pause.isWaiting(client);
+  }
+
   /** Whether the command only reads data. */
   isRead(argv: Argv): boolean {
     const command = this.planOf(argv)?.command;
@@ -344,6 +349,7 @@ export class Dispatcher {
       if (queued.length > 0) this.#countQueued({ client, plan, argv, begunMs, queued }, mark);
       return "done";
     }
+    if (session.wait?.isBlocked) client.blocking = session.wait;
     const place = this.#takePlace({ client, plan, argv: argv.own(), begunMs, queued });
     const rendered = later.then((write) => render(this.#deps.calls.memory, session.protocol, write));
     this.#answerLater(place, rendered);

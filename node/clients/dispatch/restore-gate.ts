@@ -16,6 +16,7 @@ import type { Tables, TableView } from "../../calls/tables.ts";
 import { formatReasonTag, type RestoreStep, type RestoreStepReply } from "../../meta/api/backup-api.ts";
 import type { ClientList } from "../admin/client-list.ts";
 import type { SessionRestore } from "../commands/restore-port.ts";
+import { ReplicaWait } from "../state/replica-wait.ts";
 import type { ClientSession } from "../state/session.ts";
 import type { CommandPlan } from "./command-plan.ts";
 
@@ -152,7 +153,7 @@ export class RestoreGate {
     if (justClosed.size === 0) return;
     for (const client of [...this.#deps.clients.all()]) {
       const { session, blocking, queue } = client;
-      if (blocking === undefined || !justClosed.has(session.access.table)) continue;
+      if (blocking === undefined || blocking instanceof ReplicaWait || !justClosed.has(session.access.table)) continue;
       if (blocking.isBlocked) blocking.unblock("restoring");
       // The command is not blocked yet: it may still be waiting for a leader or for the disk.
       // Close the connection, or the command would block later.

@@ -28,6 +28,7 @@ import type {
   SlowLogView,
 } from "../commands/session.ts";
 import type { Subscriber } from "../pubsub/subscriber.ts";
+import type { ReplicaWait } from "./replica-wait.ts";
 import { Transaction } from "./transactions.ts";
 import { Visitor, type Visitors } from "./visits.ts";
 import { WrittenSlots } from "./written-slots.ts";
@@ -83,8 +84,8 @@ export class ClientSession implements Session {
   isReadOnly = false;
   /** How many cache misses the current follower read has had. */
   missCount = 0;
-  /** Whether the client has ever sent WAIT or WAITAOF. */
-  hasWaited = false;
+  /** The client's last WAIT or WAITAOF, which may have ended. */
+  wait: ReplicaWait | undefined;
   isSubscribed = false;
   isNoEvict = false;
   isNoTouch = false;
@@ -99,7 +100,6 @@ export class ClientSession implements Session {
   #monitor: SessionMonitor | undefined;
   #cluster: ClusterView | undefined;
   #node: NodeControl | undefined;
-  #leaving: AbortController | undefined;
   #modeAfterSkip: ReplyMode = "on";
 
   constructor(id: number, services: SessionServices, isRemote = false) {
@@ -186,16 +186,9 @@ export class ClientSession implements Session {
     if (!this.transaction.isOpen && !this.transaction.isWatching) this.access.refresh();
   }
 
-  /** A signal that aborts when the connection closes or starts draining, or when the client closes its sending side. */
-  get leaving(): AbortSignal {
-    this.#leaving ??= new AbortController();
-    return this.#leaving.signal;
-  }
-
-  /** Makes a pending WAIT or WAITAOF reply now, by aborting the `leaving` signal. */
-  endWaits(): void {
-    this.#leaving?.abort();
-    this.#leaving = undefined;
+  /** Whether the client has ever sent WAIT or WAITAOF. */
+  get hasWaited(): boolean {
+    return this.wait !== undefined;
   }
 
   /** The decoder's limits for this connection. They are stricter before authentication. */
@@ -260,7 +253,7 @@ export class ClientSession implements Session {
   /** Releases the closed connection's transaction, calls, tracking, MONITOR and subscriptions. */
   release(): void {
     this.transaction.discard();
-    this.endWaits();
+    this.wait?.close();
     this.lane.close();
     this.#tracking?.disable();
     this.#monitor?.end();

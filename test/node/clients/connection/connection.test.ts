@@ -222,6 +222,19 @@ describe("CLIENT", () => {
     await client.expect("+OK\r\n");
   });
 
+  it.each(["before", "while"])("PAUSE drops the commands of a client that closes %s it is paused", async (when) => {
+    const own = await openHarness();
+    const client = await own.client();
+    const other = await own.client(0, "CLIENT PAUSE 100000 WRITE");
+    // The sleep makes the node see the close before it reaches the SET.
+    client.send(command("DEBUG", "SLEEP", when === "before" ? 0.05 : 0) + command("SET", "a", 1) + command("PING"));
+    if (when === "while") await waitFor(() => own.node(0).server.clients.blockedCount === 1);
+    client.socket.end();
+    await client.closed();
+    expect(await other.askAll(["CLIENT UNPAUSE", "EXISTS a"])).toEqual(["OK", 0]);
+    expect(client.received).toBe("+OK\r\n");
+  });
+
   it("PAUSE WRITE delays an EXEC only if it writes, and counts its client as blocked", async () => {
     const own = await openHarness({ tables: [{ name: "default", slots: 1 }] });
     const [admin, reader, writer, leaver] = [
