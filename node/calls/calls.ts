@@ -206,12 +206,9 @@ export class Calls implements Service {
     return reply as Buffer;
   }
 
-  /**
-   * Returns the number of records in this node's replica of a slot, including expired ones.
-   * Returns undefined if the node has no such replica.
-   */
+  /** Returns the number of records in a slot, including expired ones. Returns undefined unless this node serves the slot now. */
   countRecords(table: TableId, slot: number): number | undefined {
-    return this.#deps.executors.find(table, slot)?.recordCount;
+    return this.local.findServing(table, slot)?.recordCount;
   }
 
   /**

@@ -23,7 +23,7 @@ import { execAbortText, failureText } from "./replies/refusals.ts";
 import { ReadAhead } from "./scheduling/read-ahead.ts";
 import { ScanLoads } from "./scheduling/scan-loads.ts";
 import { stepsOf } from "./scripts/sliced-call.ts";
-import { hasOneKey, type RunningTask, readsOnlyKeys, type SlotCall, type TaskCall } from "./slot-call.ts";
+import { hasOneKey, isStatistic, type RunningTask, readsOnlyKeys, type SlotCall, type TaskCall } from "./slot-call.ts";
 
 /** A call whose `weightBytes` exceeds this counts as heavy. It may not overtake the heavy jobs that its table has in the backlog. */
 const HEAVY_BYTES = 64 * 1024;
@@ -113,6 +113,12 @@ export class LocalSlots {
     return this.#deps.executors.leaderships?.isSynchronous(table) === true;
   }
 
+  /** Returns this node's replica of the slot if it serves now. */
+  findServing(table: TableId, slot: number): SlotExecutor | undefined {
+    const executor = this.#deps.executors.find(table, slot);
+    return executor?.isServing ? executor : undefined;
+  }
+
   attempt(call: SlotCall, pace: Pace, reply: ReplyWriter): Attempt {
     const deps = this.#deps;
     call.isIndependent = false;
@@ -134,8 +140,8 @@ export class LocalSlots {
     const exposureCount = leaderships?.exposureCount;
     const attempt = isUntimed ? this.#run(call, executor, reply) : this.#runTimed(call, executor, reply);
     assert(attempt === "done" || reply.length === mark, "a call that is not done has written no reply");
-    if (attempt === "done" && leaderships?.hasSyncSlots && leaderships.exposureCount === exposureCount)
-      call.isIndependent = readsOnlyKeys(call) && !call.table.isConsistent && !executor?.isConsistent;
+    if (attempt === "done" && leaderships?.hasSyncSlots && !call.table.isConsistent && !executor?.isConsistent)
+      call.isIndependent = (leaderships.exposureCount === exposureCount && readsOnlyKeys(call)) || isStatistic(call);
     this.#pace = undefined;
     this.outputLimitBytes = outerLimitBytes;
     reply.outputLimitBytes = Number.POSITIVE_INFINITY;

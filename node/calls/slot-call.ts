@@ -38,7 +38,7 @@ interface CallBase extends CallTarget {
   readonly isWrite: boolean;
   /** The size of the arguments, plus `ARGUMENT_BYTES` for each argument. It estimates both memory and work. */
   readonly weightBytes: number;
-  /** Whether the call has run on this node, and has read nothing that waits for its confirmation. */
+  /** Whether the call has run on this node, and has read nothing that waits for its confirmation, or only a statistic. */
   isIndependent: boolean;
   /** The loads of a call that keeps missing the cache. Its OpenCall sets them for each of its attempts. */
   loads?: CallLoads | undefined;
@@ -204,6 +204,11 @@ export function readsOnlyKeys(call: SlotCall): boolean {
   if (call.kind === "command") return isKeyed(call.command) && !mayBlock(call.command, call.argv);
   if (call.kind === "batch") return call.watch === undefined && call.steps.every(({ command }) => isKeyed(command));
   return call.kind === "watch" || (call.dataCommand !== undefined && isKeyed(call.dataCommand));
+}
+
+/** Whether the call reads a figure for INFO, which may include unconfirmed writes. */
+export function isStatistic(call: SlotCall): boolean {
+  return !call.isWrite && call.kind === "command" && call.command.traits.includes("statistic");
 }
 
 function isKeyed({ keys, isProgram }: DataCommand): boolean {

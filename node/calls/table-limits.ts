@@ -13,6 +13,8 @@ export interface TableLimits {
   readonly policy: EvictionPolicy;
   /** The size of all slots, as far as this node knows. */
   readonly usedBytes: number;
+  /** False while `usedBytes` lacks a slot whose leader this node has not heard from. */
+  readonly isSizeKnown: boolean;
   /** The number of keys that all nodes have evicted since this node started or reset its statistics. */
   readonly evictedKeys: number;
   /** Set while the restore of the table's `spec.restore` runs. The limit on commands and the hard ceiling do not apply then. */

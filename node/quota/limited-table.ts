@@ -73,6 +73,10 @@ export class LimitedTable implements TableLimits, SlotQuota {
     return this.size?.ledger.usedBytes ?? 0;
   }
 
+  get isSizeKnown(): boolean {
+    return this.size?.ledger.isComplete === true;
+  }
+
   get evictedKeys(): number {
     return this.counts.evictedKeys + this.#otherEvictedKeys;
   }

@@ -16,7 +16,11 @@ export function observeQuotas(metrics: Metrics, quotas: Quotas): void {
       }),
     );
   observe("quota_bytes", "the table's quota.maxBytes", ({ maxBytes }) => maxBytes);
-  observe("used_bytes", "bytes of the whole table that count against its quota", ({ size }) => size?.ledger.usedBytes);
+  observe(
+    "used_bytes",
+    "bytes of the whole table that count against its quota; absent until this node has heard from every leader",
+    ({ isSizeKnown, usedBytes }) => (isSizeKnown ? usedBytes : undefined),
+  );
   observe("full", "1 while writes that grow the table are refused", ({ size }) => size && Number(size.isFull));
   observe(
     "evicting",

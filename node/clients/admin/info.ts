@@ -74,10 +74,10 @@ export interface KeyCounts {
 }
 
 export interface TableCounts {
-  /** By database. Empty if a slot did not answer. */
+  /** By database. */
   readonly databases: readonly KeyCounts[];
-  /** Whether all slots of an approximate table have answered that their counts are right. */
-  readonly isConfirmedExact: boolean;
+  /** False if a slot of an approximate table has answered that its counts may be too high. */
+  readonly isExact: boolean;
 }
 
 function sectionText(section: string, lines: InfoLines, { modules }: TableView): string {
@@ -101,8 +101,11 @@ function mergeLines(section: string, { isRedis74 }: TableView, parts: readonly (
 
 interface InfoCaller {
   readonly table: TableView;
-  /** Counts the table's records. Called at most once, and only for the keyspace or for the stats of an approximate table. */
-  readonly countKeys: () => Promise<TableCounts>;
+  /**
+   * Counts the table's records, or resolves to undefined if a slot does not answer.
+   * Called only for the keyspace, or for the stats of an approximate table.
+   */
+  readonly countKeys: () => Promise<TableCounts | undefined>;
   /** Adapts the lines of the section `replication` to this connection. */
   readonly replication: (lines: InfoLines) => InfoLines;
   /** Whether the connection's user has `readFrom: Local`. */
@@ -124,25 +127,26 @@ export class InfoText {
     const { table, countKeys, replication, readsLocally, isAdmin } = caller;
     const parts: string[] = [];
     // `key_counts_exact` describes the counts in the same reply, so both sections must use one answer of the slots.
-    let counts: TableCounts | undefined;
-    for (const section of wantedSections(asked)) {
-      if (section === "keyspace" || (section === "stats" && table.isApproximate)) counts ??= await countKeys();
-      let lines = section === "keyspace" ? keyspace(counts?.databases ?? [], table) : this.lines(section, table);
+    const sections = wantedSections(asked);
+    const hasCounts = sections.includes("keyspace") || (sections.includes("stats") && table.isApproximate);
+    const counts = hasCounts ? await countKeys() : undefined;
+    for (const section of sections) {
+      let lines = section === "keyspace" && counts ? keyspace(counts.databases, table) : this.lines(section, table);
       if (section === "errorstats" && isAdmin) lines = this.#errors("all");
       if (section === "server" && readsLocally) lines = { ...lines, user_read_from: "local" };
-      if (section === "stats" && counts?.isConfirmedExact) lines = { ...lines, key_counts_exact: 1 };
+      if (section === "stats" && hasCounts) lines = { ...lines, key_counts_exact: Number(counts?.isExact === true) };
       parts.push(sectionText(section, section === "replication" ? replication(lines) : lines, table));
     }
     return parts.join("\r\n");
   }
 
-  /** Returns INFO synchronously, for scripts. The keyspace section is empty, because a script cannot wait for the key counts. */
+  /** Returns INFO synchronously, for scripts. It has no key counts, because a script cannot wait for them. */
   writeAtOnce(asked: readonly string[], table: TableView): string {
     const parts = wantedSections(asked).map((section) => sectionText(section, this.lines(section, table), table));
     return parts.join("\r\n");
   }
 
-  /** Returns the fields of one INFO section. The section `keyspace` is not supported. */
+  /** Returns the fields of one INFO section. The section `keyspace` only says that the counts are unknown. */
   lines(section: string, table: TableView): InfoLines {
     const lines = mergeLines(section, table, [
       this.#lines(section, table),
@@ -219,6 +223,9 @@ export class InfoText {
         return this.#errors(table.id);
       case "latencystats":
         return this.#latencies();
+      case "keyspace":
+        // A section without lines would describe an empty table.
+        return { key_counts_known: 0 };
       default:
         return {};
     }

@@ -54,10 +54,7 @@ export function createNodeControl(session: ClientSession, deps: NodeControlDeps)
         countKeys: () => countKeys(session, deps),
         replication: (lines) => ({ ...readdressFollowers(session, lines), ...replicaLines(session) }),
       }),
-    countKeys: async () => {
-      const { databases } = await countKeys(session, deps);
-      return databases.length === 0 ? undefined : databases.reduce((sum, { all }) => sum + all, 0);
-    },
+    countKeys: async () => (await countKeys(session, deps))?.databases.reduce((sum, { all }) => sum + all, 0),
     infoLines: (section) => readdressFollowers(session, info.lines(section, session.access.table)),
     zone: () => zoneOf(node),
     sentinel: createSentinelView(deps.calls, session.access),
@@ -100,32 +97,31 @@ function describeHeap(): string {
 
 /** How long INFO waits for the key counts. INFO must answer promptly even if a slot has no leader. */
 const KEYS_WAIT_MS = 1000;
-const NO_KEYS: TableCounts = { databases: [], isConfirmedExact: false };
 
 /**
  * Returns the cluster-wide key counts of the connection's table, by database.
- * Reports no databases if a leader fails or does not answer in time.
+ * Returns undefined if a leader fails or does not answer in time.
  */
-async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise<TableCounts> {
-  const { access } = session;
-  if (!access.isAuthenticated || !access.table.exists) return NO_KEYS;
+async function countKeys(session: ClientSession, deps: NodeControlDeps): Promise<TableCounts | undefined> {
+  const { isAuthenticated, table } = session.access;
+  if (!isAuthenticated || !table.exists) return undefined;
   const { calls, clock } = deps;
   const argv = Argv.of("pika", "keyspace");
-  const call = calls.split.callOf({ table: access.table, command: commandNamed("pika|keyspace"), argv, protocol: 2 });
+  const call = calls.split.callOf({ table, command: commandNamed("pika|keyspace"), argv, protocol: 2 });
   // The integers in the reply form one pair per database: the number of keys, then the number of keys with an expiry.
   // In an approximate table, the number of slots with inexact counts follows.
   const counted = calls.ask(call).then((reply) => {
-    if (isErrorReply(reply)) return NO_KEYS;
+    if (isErrorReply(reply)) return undefined;
     const numbers = reply.toString("latin1").split(":").slice(1).map(Number);
     const countsOf = (database: number) => ({
       all: numbers[2 * database] ?? 0,
       expiring: numbers[2 * database + 1] ?? 0,
     });
     const databases = Array.from({ length: DATABASE_COUNT }, (_, database) => countsOf(database));
-    return { databases, isConfirmedExact: numbers[2 * DATABASE_COUNT] === 0 };
+    return { databases, isExact: (numbers[2 * DATABASE_COUNT] ?? Number(table.isApproximate)) === 0 };
   });
   // A timer instead of `delay`, because aborting that would create an error with a stack trace for every INFO.
-  const late = Promise.withResolvers<TableCounts>();
-  const timer = clock.after(KEYS_WAIT_MS, () => late.resolve(NO_KEYS));
+  const late = Promise.withResolvers<undefined>();
+  const timer = clock.after(KEYS_WAIT_MS, () => late.resolve(undefined));
   return await Promise.race([counted, late.promise]).finally(() => timer.cancel());
 }

@@ -25,6 +25,7 @@ export function quotaLines(
     maxmemory: maxBytes,
     maxmemory_human: human(maxBytes),
     maxmemory_policy: policy,
+    ...(!limits.isSizeKnown && { table_size_known: 0 }),
   };
 }
 

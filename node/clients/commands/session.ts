@@ -156,7 +156,7 @@ export interface CommandCatalog {
 export interface ClusterView {
   readonly self: NodeId;
   current(): Topology;
-  /** Returns the number of records in a slot of the connection's table, or undefined if this node does not lead the slot. */
+  /** Returns the number of records in a slot of the connection's table, or undefined unless this node serves the slot now. */
   countRecords(slot: number): number | undefined;
   /**
    * Describes this node as a follower of the connection's table. `isFresh` is true if it can serve follower reads for all slots.
@@ -191,7 +191,7 @@ export interface NodeControl {
   info(sections: readonly string[]): Promise<string>;
   /** Counts the keys of the connection's table. Returns undefined if a slot's leader does not answer in time. */
   countKeys(): Promise<number | undefined>;
-  /** Returns the fields of one INFO section. The section `keyspace` is not supported. */
+  /** Returns the fields of one INFO section. The section `keyspace` has no counts. */
   infoLines(section: string): Readonly<Record<string, string | number>>;
   /** The node's availability zone, or "" if it has none. */
   zone(): string;

@@ -155,7 +155,8 @@ export const databaseCommands: readonly DataCommand[] = [
       keys: NO_KEYS,
       execute: executeKeyspace,
       ...SUMS_OF_LEADERS,
-      docs: "7.0.0 | O(1) for each slot | Returns the number of keys, and of keys with an expiry, for each of the 16 databases. With keyCount Approximate, the number of slots whose counts may be too high follows.",
+      traits: ["statistic"],
+      docs: "7.0.0 | O(1) for each slot | Returns the number of keys, and of keys with an expiry, for each of the 16 databases, as INFO counts them. With keyCount Approximate, the number of slots whose counts may be too high follows.",
     },
     {
       name: "swapdb",

@@ -64,6 +64,8 @@ export type CommandTrait =
    * The old leader may have executed it, and a retry would then move a second element.
    */
   | "unrepeatable"
+  /** The reply is a statistic for INFO. It includes unconfirmed writes, so it waits for no follower of a synchronous table. */
+  | "statistic"
   /** The command runs a script, so only the executing node knows which keys it reads. */
   | "script"
   /** A data command that Redis 7.0 refuses in scripts. */

@@ -62,6 +62,8 @@ export class SizeLedger {
   readonly #sizes: Float64Array;
   /** For each slot, 1 if its size has not been verified by a recount and may be too high (invariant 5). */
   readonly #isUnverified: Uint8Array;
+  /** For each slot, 1 once its size has been measured or reported. */
+  readonly #isKnown: Uint8Array;
   #verifiedBytes = 0;
   /** Whether a peer has reported sizes so large that the sums exceed the safe integers, and are inexact. */
   #isRounded = false;
@@ -77,7 +79,13 @@ export class SizeLedger {
   constructor(slotCount: number, maxBytes: number) {
     this.#sizes = new Float64Array(slotCount);
     this.#isUnverified = new Uint8Array(slotCount);
+    this.#isKnown = new Uint8Array(slotCount);
     this.maxBytes = maxBytes;
+  }
+
+  /** Whether `usedBytes` covers every slot. It does not until this node has heard from each leader once. */
+  get isComplete(): boolean {
+    return !this.#isKnown.includes(0);
   }
 
   get isOver(): boolean {
@@ -140,7 +148,7 @@ export class SizeLedger {
   /** Records the size of a slot that this node leads, and queues a change for the next report. */
   setLed(slot: number, sizeBytes: number, isVerified = true): void {
     const growthBytes = sizeBytes - (this.#sizes[slot] as number);
-    if (growthBytes === 0 && isVerified === (this.#isUnverified[slot] === 0)) return;
+    if (growthBytes === 0 && isVerified === (this.#isUnverified[slot] === 0) && this.#isKnown[slot]) return;
     if (growthBytes > 0 && this.#isFarOver) this.#creditBytes -= growthBytes;
     this.#changed.add(slot);
     this.#unreportedBytes += growthBytes;
@@ -155,6 +163,7 @@ export class SizeLedger {
     this.#verifiedBytes += (isVerified ? sizeBytes : 0) - (this.#isUnverified[slot] ? 0 : sizeBytes - growthBytes);
     const creditBefore = this.#creditBytes;
     this.#isUnverified[slot] = Number(!isVerified);
+    this.#isKnown[slot] = 1;
     this.#sizes[slot] = sizeBytes;
     this.usedBytes += growthBytes;
     this.#isRounded ||= this.usedBytes > Number.MAX_SAFE_INTEGER;

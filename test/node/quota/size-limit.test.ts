@@ -149,6 +149,17 @@ test("adding, raising or removing the quota of a table with data takes effect im
   expect(nodes.leaders.map(({ quota }) => quota)).toEqual([undefined, undefined, undefined, undefined]);
 });
 
+test("a node that has not heard the size of every slot says so in INFO, and has no metric for the table's size", async () => {
+  const nodes = await openNodes();
+  await nodes.client(0).ask("SET", "k", VALUE);
+  await nodes.stopNode(nodes.node(0));
+  nodes.limit({ maxBytes });
+  const metrics = new Metrics();
+  observeQuotas(metrics, nodes.quotas[2] as Quotas);
+  expect(await nodes.client(2).call("INFO memory")).toContain("\ntable_size_known:0\r");
+  expect(await metrics.text()).not.toContain("pika_table_used_bytes{");
+});
+
 test("INFO, CONFIG GET and the metrics show the table's quota, even after CONFIG SET maxmemory", async () => {
   const nodes = await openNodes({ quota: { maxBytes } });
   const client = nodes.client(0);
@@ -161,6 +172,7 @@ test("INFO, CONFIG GET and the metrics show the table's quota, even after CONFIG
   for (const line of [`used_memory:${nodes.usedBytes}`, "maxmemory:100000", "maxmemory_policy:noeviction"]) {
     expect(info).toContain(`\n${line}\r`);
   }
+  expect(info).not.toContain("table_size_known");
   expect(await client.call("CONFIG GET maxmemory")).toEqual(["maxmemory", "100000"]);
   expect((await metrics.text()).split("\n").filter((line) => line.startsWith("pika_"))).toEqual([
     'pika_table_quota_bytes{table="default"} 100000',

@@ -216,11 +216,11 @@ function countKeysInSlot(session: Session, argv: Argv, reply: ReplyWriter): void
     return;
   }
   const { slots: slotCount, ranges } = session.access.table;
-  if (slotCount !== REDIS_SLOT_COUNT || ranges !== undefined) {
-    const found = findKeysInSlot(session, slot, Number.MAX_SAFE_INTEGER);
-    return found.then((keys) => (later) => later.integer(keys.length));
-  }
-  reply.integer(session.cluster.countRecords(slot) ?? 0);
+  const count = slotCount === REDIS_SLOT_COUNT && ranges === undefined ? session.cluster.countRecords(slot) : undefined;
+  if (count !== undefined) return reply.integer(count);
+  // Listing the keys waits for a leader that is still replaying its log, whose count would be too low.
+  const found = findKeysInSlot(session, slot, Number.MAX_SAFE_INTEGER);
+  return found.then((keys) => (later) => later.integer(keys.length));
 }
 
 /** GETKEYSINSLOT slot count. */

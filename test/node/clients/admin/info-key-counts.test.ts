@@ -1,4 +1,4 @@
-/** Tests the INFO field `key_counts_exact` on three nodes, among which a table's slots are spread round-robin. */
+/** Tests that INFO says when its key counts are inexact or unknown, on three nodes, among which a table's slots are spread round-robin. */
 
 import { afterEach, expect, test } from "vitest";
 import { tableId } from "../../../../node/meta/ids.ts";
@@ -55,6 +55,18 @@ test.each([
   await start(table);
   await nodes.stopNode(nodes.node(1));
   expect(await nodes.client(0).call("INFO stats")).toContain(`key_counts_exact:${value}`);
+});
+
+test("INFO says that the key counts are unknown while a slot's leader is down, and inside a script", async () => {
+  await start();
+  const client = nodes.client(0);
+  const unknown = "# Keyspace\r\nkey_counts_known:0\r\n";
+  expect(await client.call("INFO keyspace")).toBe("# Keyspace\r\n");
+  expect(await client.call(["EVAL", "return redis.call('INFO', 'keyspace')", "0"])).toBe(unknown);
+  await nodes.stopNode(nodes.node(1));
+  const text = await client.call("INFO stats keyspace");
+  expect(text).toContain(unknown);
+  expect(text).toContain("key_counts_exact:0");
 });
 
 test("while a slot's leader is down, MEMORY STATS leaves out the key count", async () => {

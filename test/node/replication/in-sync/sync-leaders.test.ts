@@ -108,6 +108,16 @@ describe.each([0, 2])("a client of node %i", (node) => {
     await cluster.client(node).send("INCR b\r\nINCR c\r\n").expect(":11\r\n:1\r\n");
   });
 
+  it("gets the key counts of INFO and MEMORY STATS without waiting for a follower", async () => {
+    const cluster = await SyncNodes.open();
+    await cluster.client().ask("SET", "a", 1);
+    cluster.holdAcks();
+    await cluster.write(cluster.client(), "SET b 1\r\n");
+    const [info, stats] = await cluster.finish(cluster.client(node).askAll(["INFO keyspace", "MEMORY STATS"]));
+    expect(info).toContain("db0:keys=2,");
+    expect(stats).toContain("keys.count");
+  });
+
   it("gets the element of a woken BLPOP only after both the acknowledgement and a valid lease", async () => {
     const cluster = await SyncNodes.open();
     const { lease } = cluster.leader.plane.replicas;

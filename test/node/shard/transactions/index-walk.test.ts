@@ -83,7 +83,7 @@ test("a script that scans and deletes a prefix visits each key only a few times"
   // Each slot has 250 keys. The bound allows for a second run of the script, in case the first one ran out of time.
   expect(Math.max(...visits.values())).toBeLessThan(8 * 250);
   await nodes.caughtUp();
-  const counts = [0, 1, 2, 3].map((slot) => nodes.node(1).calls.countRecords(tableId(1), slot) ?? 0);
+  const counts = [0, 1, 2, 3].map((slot) => nodes.node(1).plane.executors.find(tableId(1), slot)?.recordCount ?? 0);
   expect(counts.reduce((sum, count) => sum + count)).toBe(2);
 });
 
