@@ -22,7 +22,8 @@ export const THIS_RELEASE: Release = { version: "0.9.0", featureLevel: 9, peerPr
 
 /** The comment of a row says what is different with the transition, and why the previous release needs the old behaviour. */
 export const TRANSITIONS = [
-  // A row has the form { name: "shortName", introducedIn: "0.9.0" }.
+  // A node forwards the KEYS of a `Together` table as a whole, and the leader answers from a snapshot. 0.8.0 refuses that form.
+  { name: "forwardedKeySnapshots", introducedIn: "0.9.0" },
 ] as const;
 
 export type Transition = (typeof TRANSITIONS)[number]["name"];

@@ -24,6 +24,7 @@ import type { FrozenIndex, SlotIndex } from "./ordered/slot-index.ts";
 import type { ExpiryGaps } from "./reads/expiry-gaps.ts";
 import type { SlotStubs } from "./stubs/slot-stubs.ts";
 import type { TreeId } from "./transaction.ts";
+import type { KeySnapshot } from "./transactions/key-snapshot.ts";
 import type { UnconfirmedWrites } from "./transactions/unconfirmed-writes.ts";
 
 /** A slot's dirty state at one applied index, frozen for a flush. */
@@ -102,6 +103,8 @@ export class SlotSpace {
   stubs: SlotStubs | undefined = undefined;
   /** Set while this replica leads its slot in a synchronous table. */
   unconfirmed: UnconfirmedWrites | undefined = undefined;
+  /** The snapshots of running KEYS commands, each with the slot's time at its start. Never empty. */
+  keySnapshots: Map<KeySnapshot, number> | undefined = undefined;
   nextTreeId: number;
   /** The estimated size of all records and pages, with their keys. */
   sizeBytes: number;

@@ -13,6 +13,7 @@ import type { WorkKind } from "../base/time/work-kinds.ts";
 import type { DataCommand } from "../commands/table/command.ts";
 import type { TableReach } from "../commands/table/key-slots.ts";
 import type { RecordNeed } from "../engine/transaction.ts";
+import type { KeySnapshot } from "../engine/transactions/key-snapshot.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { DatabaseKey } from "../meta/tables/databases.ts";
 import type { StandbyState } from "../meta/tables/standby.ts";
@@ -173,6 +174,8 @@ export interface SlotExecutor {
    * Used for WATCH and blocked clients.
    */
   onTouched(key: DatabaseKey, changed: () => void): () => void;
+  /** Reports the slot's changes to `snapshot` until the result is called. That marks it lost unless the slot was served throughout. */
+  cover(snapshot: KeySnapshot): () => void;
   /** The number of records, including expired records that have not been removed yet. */
   readonly recordCount: number;
 }

@@ -15,6 +15,7 @@ import type { SlotLog } from "../binlog/log-index.ts";
 import type { EntryBytes } from "../binlog/reader.ts";
 import { lookups } from "../datatypes/record.ts";
 import { MISS } from "../engine/transaction.ts";
+import type { KeySnapshot } from "../engine/transactions/key-snapshot.ts";
 import { type DatabaseKey, nameOfKey } from "../meta/tables/databases.ts";
 import type { StandbyState } from "../meta/tables/standby.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
@@ -255,6 +256,16 @@ export abstract class ShardState implements RunSlot {
   onTouched(key: DatabaseKey, changed: () => void): () => void {
     this.#watchers ??= new KeyWatchers();
     return this.#watchers.onTouched(key, changed);
+  }
+
+  cover(snapshot: KeySnapshot): () => void {
+    const { space } = this.data;
+    const [count, generation] = [this.interruptionCount, space.generation];
+    space.keySnapshots = (space.keySnapshots ?? new Map()).set(snapshot, this.peekNowMs());
+    return () => {
+      snapshot.isLost ||= !this.isServing || this.interruptionCount !== count || space.generation !== generation;
+      if (space.keySnapshots?.delete(snapshot) && space.keySnapshots.size === 0) space.keySnapshots = undefined;
+    };
   }
 
   /** Changes the replica's role, and stops serving. A leader serves again after `becomeReady`. `SlotReplica` drives role changes. */

@@ -7,7 +7,7 @@ import type { Argv } from "../../base/argv.ts";
 import { readyCommand } from "../../commands/blocking/ready.ts";
 import { keyPieceCommand } from "../../commands/keys/key-piece.ts";
 import { deleteOfTypeCommand } from "../../commands/keys/pattern-delete.ts";
-import { CommandRegistry, dataCommands } from "../../commands/registry.ts";
+import { CommandRegistry, commandNamed, dataCommands } from "../../commands/registry.ts";
 import type { DataCommand } from "../../commands/table/command.ts";
 import { mayBlock } from "../../commands/table/command.ts";
 import { NO_KEYS, SEVERAL_SLOTS, slotOfKeys, UNCLEAR_KEYS } from "../../commands/table/key-slots.ts";
@@ -21,6 +21,7 @@ import { acrossCall, batchCall, type CallTarget, commandCall, LED_SLOTS, type Sl
 import type { Watch } from "../watch.ts";
 
 const PEER_COMMANDS = [...dataCommands, readyCommand, keyPieceCommand, deleteOfTypeCommand];
+const KEYS = commandNamed("keys");
 const MISPLACED =
   "ERR the keys of a forwarded command do not belong to the slot that it was sent to: nothing was executed";
 
@@ -70,6 +71,8 @@ export class PeerRequests {
       const isValid = limits.count >= 0 && limits.timeoutMs >= 0 && (limits.sync?.leaderCount ?? 0) >= 0;
       return isValid ? waits.callOf(target, routes.self, limits) : ERRORS.notInteger;
     }
+    if (argv.count === 3 && target.slot === LED_SLOTS && argv.text(0) === "KEYS" && argv.text(2) === "SNAPSHOT")
+      return split.callOfSnapshot({ ...target, command: KEYS, argv: argv.derive("KEYS", argv.view(1)) }, routes.self);
     const command = this.#check(target, argv);
     if (typeof command !== "object") return command;
     if (target.slot !== LED_SLOTS) return this.#callOf(target, command, argv);

@@ -6,7 +6,7 @@
  * 1. The result is correct even if leaders change meanwhile. A leader gets an explicit list of slots, and routes its request for
  *    each slot like any other command.
  * 2. As with SCAN, a key that exists during the whole command is returned.
- *    A key that is added or deleted meanwhile may be missed.
+ *    A key that is added or deleted meanwhile may be missed. snapshot-keys.ts corrects that for KEYS in a `Together` table.
  * 3. If any slot has no complete index, the command is answered without the index.
  */
 
@@ -34,7 +34,6 @@ import { errorReply } from "../replies/refusals.ts";
 import { commandCall, LED_SLOTS, type RunningTask, taskCall } from "../slot-call.ts";
 import type { TableView } from "../tables.ts";
 import type { CursorPeers } from "./cursor-peers.ts";
-import { Parts } from "./parts.ts";
 import { STOPPED, WalkCalls } from "./walk-calls.ts";
 
 const NO_INDEX_REPLY = errorReply(NO_INDEX);
@@ -139,26 +138,11 @@ export class OrderedWalk {
     return reply.equals(STOPPED) ? await this.#makePiece(question) : reply;
   }
 
-  async #askPeer(node: NodeId, question: PieceQuestion): Promise<Buffer> {
-    const { table } = this.#asked;
-    const { routes } = this.#world;
+  #askPeer(node: NodeId, question: PieceQuestion): Promise<Buffer> {
+    const target = { table: this.#asked.table, slot: LED_SLOTS, protocol: 2 } as const;
     const argv = pieceQuestion(this.#asked.argv, question, question.slots);
     const run = () => this.overSlots(question);
-    const parts = new Parts(this.#world);
-    let isAnswered = false;
-    // Poll the routes, and cancel the request once `node` leads none of its slots. A request to a dead node is normally released
-    // by the next topology epoch. But a consistent table elects a new leader without changing the epoch.
-    const giveUpIfDeposed = () => {
-      if (isAnswered) return;
-      if (question.slots.some((slot) => this.#peerOf(slot) === node)) routes.scheduleRetry(giveUpIfDeposed);
-      else parts.cancel();
-    };
-    if (table.isConsistent) routes.scheduleRetry(giveUpIfDeposed);
-    const call = taskCall({ table, slot: LED_SLOTS, protocol: 2 }, { node, argv, isWrite: false, run });
-    const [reply = STOPPED] = await this.#calls.ask([call], parts).finally(() => {
-      isAnswered = true;
-    });
-    return reply;
+    return this.#calls.askLeader(taskCall(target, { node, argv, isWrite: false, run }), question.slots);
   }
 
   async #makePiece({ search, count, maxSkipped, slots }: PieceQuestion): Promise<Buffer> {

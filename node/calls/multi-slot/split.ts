@@ -5,17 +5,20 @@
  * - moved from slot to slot by a cursor (SCAN, scan-calls.ts),
  * - walked over all keys in steps (key-range-walk.ts, pattern-walk.ts), or
  * - walked along the ordered index (ordered-walk.ts).
+ * In a `Together` table, KEYS runs on the leader alone, and shows one moment (snapshot-keys.ts).
  */
 
 import type { Argv } from "../../base/argv.ts";
 import { assert } from "../../base/assert.ts";
 import type { Prng } from "../../base/prng.ts";
+import { hasTransition } from "../../base/transitions.ts";
 import { readPieceQuestion } from "../../commands/keys/key-piece.ts";
 import { readKeyRange } from "../../commands/keys/key-ranges.ts";
 import { type OrderedScan, readOrderedScan, slotsOfSearch } from "../../commands/keys/key-search.ts";
 import { readPatternDelete } from "../../commands/keys/pattern-delete.ts";
 import { joinLeaders } from "../../commands/multi-slot/leader-join.ts";
 import { ScanJoin } from "../../commands/multi-slot/scan-join.ts";
+import { commandNamed } from "../../commands/registry.ts";
 import type { DataCommand } from "../../commands/table/command.ts";
 import type { NodeId } from "../../meta/ids.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
@@ -43,10 +46,14 @@ import { PatternWalk } from "./pattern-walk.ts";
 import { askRandomKey } from "./random-key.ts";
 import { ScanCalls } from "./scan-calls.ts";
 import { SlotSizes } from "./slot-sizes.ts";
+import { readKeysAtOneMoment } from "./snapshot-keys.ts";
 import { STOPPED, WalkCalls } from "./walk-calls.ts";
 
 /** The number of slots that are visited before other work may run. */
 const SLOTS_A_SLICE = 128;
+/** After flushes, swaps or changes of leader have voided this many snapshots, KEYS runs as a transaction, and holds its table. */
+const MAX_SNAPSHOTS = 6;
+const [KEYS, DBSIZE] = [commandNamed("keys"), commandNamed("dbsize")];
 
 export interface TableCommand {
   readonly table: TableView;
@@ -75,6 +82,7 @@ export class SplitCalls {
     const { table, command, argv } = what;
     const { fanOut } = command;
     return taskOf(what, this.#world.routes.self, (reply) => {
+      if (command === KEYS && table.isTogether) return this.#start(what, (calls) => this.#askForSnapshot(what, calls));
       if (fanOut?.over === "matches") return this.#deleteMatches(what, reply);
       if (table.ranges !== undefined && fanOut?.over === "leaders" && fanOut.join === "anyValue")
         return { reply: askRandomKey(this.#world, what, this.#random) };
@@ -114,6 +122,41 @@ export class SplitCalls {
       if (what.command.isWalk) return this.#beginWalk(what, reply)?.overSlots(slots);
       return this.#start(what, (calls) => this.#runOnSlots(what, slots, calls));
     });
+  }
+
+  /** Returns the call that runs KEYS at one moment on `node`, which refuses it if it cannot keep that moment. */
+  callOfSnapshot(what: TableCommand, node: NodeId): TaskCall {
+    const scan = readOrderedScan(KEYS, what.argv, what.table);
+    const slots = typeof scan === "object" ? slotsOfSearch(what.table, scan.search) : allSlotsOf(what);
+    const read = (calls: WalkCalls) => this.#walkKeys(what, calls, (own) => this.#runOnSlots(what, slots, own));
+    return taskOf({ ...what, argv: what.argv.derive("KEYS", what.argv.view(1), "SNAPSHOT") }, node, () =>
+      this.#start(what, (calls) => readKeysAtOneMoment(this.#world, { ...what, slots, calls }, () => read(calls))),
+    );
+  }
+
+  /** Runs KEYS on the leader of a `Together` table. */
+  async #askForSnapshot(what: TableCommand, calls: WalkCalls): Promise<Buffer> {
+    const { table, argv } = what;
+    const { routes, local } = this.#world;
+    for (let count = 0; table.isTogether; count++) {
+      if (count === MAX_SNAPSHOTS) return await this.#runAsOne(what);
+      const peer = local.findServing(table.id, 0) ? undefined : routes.table?.peerOf(table.id, 0);
+      if (peer !== undefined && !hasTransition(routes.topology, "forwardedKeySnapshots")) break;
+      const reply = await calls.askLeader(this.callOfSnapshot(what, peer ?? routes.self), [0]);
+      if (reply !== STOPPED || calls.isStopped) return reply;
+      // A transaction over all slots waits until one node serves them.
+      const counted = await this.#runAsOne({ ...what, command: DBSIZE, argv: argv.derive("DBSIZE") });
+      if (isErrorReply(counted) && table.isTogether) return counted;
+    }
+    return await this.#walkKeys(what, calls, (own) => this.#runOnLeaders(what, own));
+  }
+
+  /** Runs KEYS on the ordered index, or with `readRecords` if the table has no complete index. */
+  #walkKeys(what: TableCommand, calls: WalkCalls, readRecords: (calls: WalkCalls) => Promise<Buffer>): Promise<Buffer> {
+    const scan = readOrderedScan(what.command, what.argv, what.table);
+    if (typeof scan !== "object") return readRecords(calls);
+    const walk = new OrderedWalk(this.#world, this.#cursors, what);
+    return calls.follow(() => walk.overTable(scan, () => this.#start(what, readRecords)));
   }
 
   /** Starts `makeReply` as a task. A read can be stopped with the task's `finishNow`. A write always continues to its last slot. */

@@ -15,7 +15,7 @@ import { ERRORS } from "../../resp/error-texts.ts";
 import { isErrorReply, isNilReply } from "../../resp/reply-scan.ts";
 import type { CallWorld } from "../call-world.ts";
 import { errorReply } from "../replies/refusals.ts";
-import { type CallTarget, commandCall, type RunningTask, type SlotCall } from "../slot-call.ts";
+import { type CallTarget, commandCall, type RunningTask, type SlotCall, type TaskCall } from "../slot-call.ts";
 import { Parts } from "./parts.ts";
 
 /** The internal result of a walk that was stopped, because its client has gone or its node is shutting down. No client sees it. */
@@ -71,6 +71,26 @@ export class WalkCalls {
     this.#stops.add(stop);
     const replies = await parts.ask(calls).finally(() => this.#stops.delete(stop));
     return replies.map((reply) => (reply.length > 0 ? reply : STOPPED));
+  }
+
+  /** Runs a task on the node that leads `slots`. Returns `STOPPED` if that node refuses it, or is a peer that loses the slots. */
+  async askLeader(call: TaskCall, slots: readonly number[]): Promise<Buffer> {
+    const { routes } = this.#world;
+    const { table, node } = call;
+    const parts = new Parts(this.#world);
+    let isAnswered = false;
+    // Poll the routes, and cancel the request once `node` leads none of its slots. A request to a dead node is normally released
+    // by the next topology epoch. But a consistent table elects a new leader without changing the epoch.
+    const giveUpIfDeposed = () => {
+      if (isAnswered) return;
+      if (slots.some((slot) => routes.table?.peerOf(table.id, slot) === node)) routes.scheduleRetry(giveUpIfDeposed);
+      else parts.cancel();
+    };
+    if (table.isConsistent && node !== routes.self) routes.scheduleRetry(giveUpIfDeposed);
+    const [reply = STOPPED] = await this.ask([call], parts).finally(() => {
+      isAnswered = true;
+    });
+    return reply;
   }
 
   askInTurn(calls: readonly SlotCall[], parts?: Parts): Promise<readonly Buffer[]> {

@@ -129,7 +129,8 @@ export function readBulks(buf: Buffer, from: number): string[] {
   return bulks;
 }
 
-function* findBulks(buf: Buffer, from: number): Iterable<BufferRange> {
+/** Yields the bulk strings from `buf[from]` to the end. */
+export function* findBulks(buf: Buffer, from: number): Iterable<BufferRange> {
   for (let at = from; at < buf.length;) {
     const start = lineEnd(buf, at);
     const end = start + headerNumber(buf, at);

@@ -255,7 +255,7 @@ export class ReadPath {
   maySkip(space: SlotSpace, database: number, hash: number): boolean {
     if (space.approximation?.mayReplace(hash) !== true || database === INTERNAL_DATABASE || space.isInDoubt)
       return false;
-    return this.#needsOldValues?.(space) !== true;
+    return space.keySnapshots === undefined && this.#needsOldValues?.(space) !== true;
   }
 
   /** Reads a record synchronously. Returns undefined if it has read only a head, which is then in the record's pin. */

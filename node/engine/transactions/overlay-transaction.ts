@@ -30,7 +30,7 @@ import type { Ref } from "../cache/slab.ts";
 import { type DeadBytes, visitTrees } from "../cleanup/dead-bytes.ts";
 import { recordKey } from "../format/key-codec.ts";
 import type { KeySpan } from "../format/key-span.ts";
-import { isRecordTree } from "../format/record-format.ts";
+import { hasAnyExpiry, isRecordTree, recordEndMs } from "../format/record-format.ts";
 import { wholeRecordBytes } from "../long-records/head.ts";
 import type { StoredValue } from "../long-records/point-reads.ts";
 import { scanOrdered } from "../ordered/key-scan.ts";
@@ -249,7 +249,9 @@ export class OverlayTransaction implements Transaction {
       space.nextTreeId = this.#nextTreeId;
       space.databases = this.#databases.map;
       if ((this.#databases.flushed | this.#databases.swapped) !== 0) space.remappedIndex = space.appliedIndex + 1;
-      const { deadBytes, unconfirmed } = space;
+      const { deadBytes, unconfirmed, keySnapshots } = space;
+      if (keySnapshots)
+        for (const [one, thenMs] of keySnapshots) one.noteCommit(this.#overlay, this.#databases, thenMs);
       if (unconfirmed !== undefined) this.#noteChanges(unconfirmed);
       if (deadBytes !== undefined && this.#discarded.length > 0) this.#noteDropped(deadBytes);
       this.#commit.writeTo(space);
@@ -463,7 +465,10 @@ export class OverlayTransaction implements Transaction {
     const isBlank = isEmptied || (space.databases === undefined && keyspace !== 0);
     this.#scanOrder ??= new ScanOrder(this.#overlay, this.#cache);
     const sources = { cache: this.#cache, misses: this.#misses, order: this.#scanOrder };
-    return scanKeyspace({ ...sources, space, keyspace, isBlank, expectedCount }, fromHash, visit);
+    return scanKeyspace({ ...sources, space, keyspace, isBlank, expectedCount }, fromHash, (key, value) => {
+      if (hasAnyExpiry(value.buf, value.start)) this.#noteScanned(key, recordEndMs(value.buf, value.start));
+      return visit(key, value);
+    });
   }
 
   hasKeyIndex(): boolean {
@@ -478,7 +483,18 @@ export class OverlayTransaction implements Transaction {
     const isBlank = isEmptied || (map?.keyCounts[database] ?? (database === 0 ? space.keyCount : 0)) === 0;
     if (this.#hasWrites) this.#overlayKeys ??= new OverlayKeys(this.#overlay);
     const index = isBlank ? undefined : space.index;
-    return scanOrdered({ space, keyspace, index, changed: this.#overlayKeys, misses: this.#misses }, span, visit);
+    const target = { space, keyspace, index, changed: this.#overlayKeys, misses: this.#misses };
+    return scanOrdered(target, span, (key, type, endMs) => {
+      this.#noteScanned(key, endMs);
+      return visit(key, type, endMs);
+    });
+  }
+
+  /** Reports a scanned key to the slot's key snapshots if it has expired since they were opened. */
+  #noteScanned(key: View, endMs: number): void {
+    if (endMs === 0 || endMs > this.nowMs) return;
+    for (const [one, thenMs] of this.activeSpace().keySnapshots ?? [])
+      if (endMs > thenMs) one.noteChange(this.database, key, true);
   }
 
   recordCount(): number {
