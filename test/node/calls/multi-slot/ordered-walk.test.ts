@@ -186,8 +186,8 @@ test("in a consistent table, KEYS stops waiting for a leader that an election re
   await setKeys(clients[index], numberedKeys("k", 9));
   const { promise: reply, resolve } = Promise.withResolvers<Buffer>();
   const hung = vi
-    .spyOn(OrderedWalk.prototype, "overSlots")
-    .mockReturnValue({ reply, finishNow: () => resolve(STOPPED) });
+    .spyOn(OrderedWalk.prototype, "overTable")
+    .mockReturnValueOnce({ reply, finishNow: () => resolve(STOPPED) });
   const keys = clients[index].call("KEYS k*");
   await waitFor(() => hung.mock.calls.length > 0);
   // Simulate an election: the route table has no leader until the node has cancelled its request to the old one.
@@ -197,15 +197,18 @@ test("in a consistent table, KEYS stops waiting for a leader that an election re
   expect(await keys).toEqual(numberedKeys("k", 9));
 });
 
-test("the leader stops an ordered scan when the client is killed", async () => {
+test.each([
+  ["KEYS k*", "overTable"],
+  ["PKSCANRANGE string k l", "overSlots"],
+] as const)("the leader stops %s when the client is killed", async (line, walk) => {
   const { nodes, clients } = await openOrdered({ slots: 1 });
   const id = await clients[2].call("CLIENT ID");
   // Each KEYPIECE reports that more keys follow, so the scan never ends by itself.
   vi.spyOn(keyPieceCommand, "execute").mockImplementation(({ reply }) =>
     reply.raw(Buffer.from("*3\r\n$1\r\nk\r\n:0\r\n*0\r\n")),
   );
-  const walks = vi.spyOn(OrderedWalk.prototype, "overSlots");
-  void clients[2].call("KEYS k*");
+  const walks = vi.spyOn(OrderedWalk.prototype, walk);
+  void clients[2].call(line);
   await waitFor(() => walks.mock.calls.length > 0);
   expect(await nodes.client(2).call(`CLIENT KILL ID ${id}`)).toBe(1);
   expect(await walks.mock.results[0]?.value.reply).toBe(STOPPED);

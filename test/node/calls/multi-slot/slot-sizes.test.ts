@@ -1,6 +1,7 @@
 /** Tests the round trips and the work that it takes to scan slots that other nodes lead. */
 
 import { describe, expect, test } from "vitest";
+import { PREVIOUS_RELEASE } from "../../../../node/base/transitions.ts";
 import type { CommandCall, SlotCall } from "../../../../node/calls/slot-call.ts";
 import type { RespClient } from "../../../support/clients/resp-client.ts";
 import { VirtualClock } from "../../../support/clocks/virtual-clock.ts";
@@ -79,6 +80,9 @@ describe("SCAN", () => {
 describe("in a consistent table", () => {
   async function openConsistent(slots: number, keyCount: number) {
     const nodes = await openNodes({ isConsistent: true, slots });
+    // At this level a node reads the slots itself, as in a Spread table, and one election still decides all their leaders.
+    nodes.featureLevel = PREVIOUS_RELEASE.featureLevel;
+    nodes.publish({});
     const leader = await nodes.elected();
     const client = nodes.client(nodes.node(2) === leader ? 1 : 2);
     await fill(client, keyCount);

@@ -86,7 +86,7 @@ test.each([
   [true, "stays"],
   [false, "is removed"],
 ])("with ordered keys %s, KEYS shows a key that expires during the walk and %s", async (orderedKeys, fate) => {
-  const { last, writer, readers } = await open({ table: { orderedKeys } });
+  const { last, writer, readers } = await open(orderedKeys ? { table: { orderedKeys } } : {});
   await writer.askAll([`DEBUG SET-ACTIVE-EXPIRE ${Number(fate !== "stays")}`, "SET {a}1 v", "SET {a}2 v PX 1"]);
   await waitFor(async () => (await writer.ask("EXISTS", "{a}2")) === 0);
   interrupt(last, async () => {
