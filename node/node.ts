@@ -57,7 +57,7 @@ import {
   StandaloneTopology,
   wholeSetAside,
 } from "./standalone/standalone.ts";
-import { logExposure, PasswordedTopology, protectNewData } from "./standalone/standalone-access.ts";
+import { logExposure, PasswordedTopology } from "./standalone/standalone-access.ts";
 import { StoredUsers } from "./standalone/stored-users.ts";
 import { SyncedReplies } from "./standalone/synced-replies.ts";
 import { HttpThread } from "./status/http-thread.ts";
@@ -191,7 +191,6 @@ class PikaNode implements RunningNode {
     if (directory.isSetAside) return await this.#startSetAside(directory, wholeSetAside(directory, known));
     refuseMember(directory, known);
     bindKeyCount(directory, this.#options.keyCount);
-    protectNewData(directory);
     const cluster = directory.identity.cluster ?? makeClusterId();
     directory.join(cluster);
     const topology = new StandaloneTopology(cluster, this.#describe(directory.identity.node), this.#options);

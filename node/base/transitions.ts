@@ -24,6 +24,8 @@ export const THIS_RELEASE: Release = { version: "0.9.0", featureLevel: 9, peerPr
 export const TRANSITIONS = [
   // A node forwards the KEYS of a `Together` table as a whole, and the leader answers from a snapshot. 0.8.0 refuses that form.
   { name: "forwardedKeySnapshots", introducedIn: "0.9.0" },
+  /** An image runs only at level 8 or above. A cluster of 0.8.0 can be at level 7, and its spec may hold it there. */
+  { name: "minimumLevel", introducedIn: "0.9.0" },
 ] as const;
 
 export type Transition = (typeof TRANSITIONS)[number]["name"];

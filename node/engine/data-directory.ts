@@ -4,7 +4,6 @@
  *   identity.json   {"formatVersion": 3, "clusterId": 32 hex or null, "nodeId": 32 hex, "hasData": boolean, "engine": "RocksDB"}
  *                   Version 1 has no "engine", and means LevelDB. docs/formats/README.md lists the versions.
  *   lock            the pid and start time of the process that uses the directory
- *   protected       turns on protected mode in releases before 0.8.0 (standalone-access.ts)
  *   reserve         reserves disk space for use when the disk is full (shard/disk/reserve.ts)
  *   data-check.json the progress of the background check for damage (storage/data-check.ts)
  *   slot-peaks.json the largest size of each slot since its last compaction (storage/space/slot-peaks.ts)

@@ -3,32 +3,19 @@
  * Without a password, protected mode accepts only local connections, as in Redis.
  */
 
-import { existsSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { sha256 } from "../base/auth/mac.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf, OperatingError } from "../base/errors.ts";
 import { FollowedFile } from "../base/files/followed-file.ts";
-import { replaceFile } from "../base/files/whole-file.ts";
 import type { Service } from "../base/lifecycle.ts";
 import type { Logger } from "../base/log.ts";
 import { isLoopback } from "../base/network/host-port.ts";
 import { decodeText } from "../base/text/encoding.ts";
 import { PROTECTED_REMEDY } from "../clients/connection/protected-mode.ts";
-import type { DataDirectory } from "../engine/data-directory.ts";
 import type { TopologySource } from "../meta/topology/source.ts";
 import type { Topology } from "../meta/topology/topology.ts";
 import type { NodeOptions } from "../options/node-options.ts";
-
-/**
- * Writes the marker file `protected` into a directory that has no database yet.
- * Earlier releases turn protected mode off without it, so a rollback would open the node.
- */
-export function protectNewData(directory: DataDirectory): void {
-  if (existsSync(directory.databasePath)) return;
-  const text = "connections from other machines need a password, or --protected-mode false\n";
-  replaceFile(join(directory.path, "protected"), text);
-}
 
 /** Logs who can use a node that has no password, if it listens beyond loopback. */
 export function logExposure(options: Pick<NodeOptions, "host" | "passwordFile" | "protectedMode">, log: Logger): void {

@@ -41,12 +41,12 @@ export async function writeCertificate(plan: LocalPlan, state: StateDirectory, n
 export function writeBindings(
   { host, tables, nodes, tls }: LocalPlan,
   state: StateDirectory,
-  { featureLevel, keptPasswords = [] }: { readonly featureLevel: number; readonly keptPasswords?: readonly string[] },
+  { keptPasswords = [] }: { readonly keptPasswords?: readonly string[] } = {},
 ): void {
   const caFile = join(state.tlsDirectory, "ca.crt");
   const acceptsPlain = tls?.mode === "preferred";
   const secure = tls && { ca: existsSync(caFile) ? readFileSync(caFile, "utf8") : "", acceptsPlain };
-  const place = { host, port: nodes[0]?.clientPort ?? 0, tls: secure, featureLevel };
+  const place = { host, port: nodes[0]?.clientPort ?? 0, tls: secure };
   const logins = tables.flatMap((table) =>
     [table, ...(table.logins ?? [])].map((login) => ({ ...login, omitsSsl: table.connectionSecretOmitsSsl })),
   );

@@ -10,7 +10,7 @@
 
 import coerce from "semver/functions/coerce.js";
 import isNewer from "semver/functions/gt.js";
-import { matchRelease, PREVIOUS_RELEASE } from "../../../../node/base/transitions.ts";
+import { hasTransition, matchRelease, PREVIOUS_RELEASE } from "../../../../node/base/transitions.ts";
 import type { ClusterObservation, LiveCluster } from "../../core/cluster-observation.ts";
 import {
   describeStoppedUpgrade,
@@ -84,7 +84,7 @@ export function findRollingFault(observation: ClusterObservation): Blocker | und
   const refusal = `spec.version: a running cluster cannot go from ${running} to ${version}`;
   const stopped = describeStoppedUpgrade(version);
   if (isTooOld(live)) return fail("VersionTooOld", `${refusal}: ${stopped}`);
-  const isUpgrade = matchRelease({ version }).featureLevel > matchRelease({ version: running }).featureLevel;
+  const isUpgrade = hasTransition({ version }, "minimumLevel") && !hasTransition({ version: running }, "minimumLevel");
   const level = live.status?.featureLevel;
   if (!isUpgrade || level === undefined || Number(level) >= PREVIOUS_RELEASE.featureLevel) return undefined;
   const remedy = `wait for level ${PREVIOUS_RELEASE.featureLevel}. If spec.featureLevel held a lower one, raise it while spec.version is ${running}`;

@@ -82,7 +82,7 @@ function reportWarnings(health: Health, previous: ReportedStatus | undefined, un
 }
 
 /** Converts a condition's findings to notices, from which Warning events are recorded. Findings of severity `info` are skipped. */
-export function listNotices(condition: string, findings: Health): Notice[] {
+function listNotices(condition: string, findings: Health): Notice[] {
   return findings
     .filter(({ severity }) => severity !== "info")
     .map((finding) => ({

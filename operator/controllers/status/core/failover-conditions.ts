@@ -1,3 +1,5 @@
+/** Builds the PikaCluster conditions that say whether failover is enabled, and that list failovers and lost writes. Pure. */
+
 import type { ClusterObservation } from "../../core/cluster-observation.ts";
 import { makeCondition } from "../../core/conditions.ts";
 import { joinReports, keepConditions, type Report } from "../../core/health/notices.ts";

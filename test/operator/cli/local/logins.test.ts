@@ -44,7 +44,7 @@ test.each([
 test("a declared user gets a connection Secret and a printed login command", () => {
   const dataDir = makeFolder();
   const state = new StateDirectory(dataDir, "shop");
-  writeBindings(plan(EXAMPLE), state, { featureLevel: 6 });
+  writeBindings(plan(EXAMPLE), state);
   expect(readFileSync(join(state.bindingsDirectory, "app-reader-connection/uri"), "utf8")).toBe(
     "redis://app_reader:trial-reader@127.0.0.1:9221",
   );
@@ -52,6 +52,6 @@ test("a declared user gets a connection Secret and a printed login command", () 
   const keys = () => readdirSync(join(state.bindingsDirectory, "app-reader-connection"));
   expect(keys()).toContain("ssl");
   const field = "  connectionSecret: app-connection";
-  writeBindings(plan(EXAMPLE.replace(field, `  connectionSecretOmitsSsl: true\n${field}`)), state, { featureLevel: 6 });
+  writeBindings(plan(EXAMPLE.replace(field, `  connectionSecretOmitsSsl: true\n${field}`)), state);
   expect(keys()).not.toContain("ssl");
 });

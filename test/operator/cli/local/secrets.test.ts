@@ -50,9 +50,9 @@ test("local connection Secrets are written as directories and kept in sync with 
   const state = new StateDirectory(dataDir, "b");
   const secure = plan({ mode: "Preferred" }, table("t", "one"), table("u", "two"));
   await writeCertificate(secure, state, Date.now());
-  writeBindings(secure, state, { featureLevel: 6 });
+  writeBindings(secure, state);
   expect(readdirSync(join(state.bindingsDirectory, "one"))).toContain("ca.crt");
-  writeBindings(plan({}, table("t", "one")), state, { featureLevel: 6 });
+  writeBindings(plan({}, table("t", "one")), state);
   expect(readdirSync(state.bindingsDirectory)).toEqual(["one"]);
   expect(readdirSync(join(state.bindingsDirectory, "one"))).not.toContain("ca.crt");
   expect(readFileSync(join(state.bindingsDirectory, "one/uri"), "utf8")).toBe("redis://t:any@127.0.0.1:9221");
