@@ -34,7 +34,10 @@ export interface LogFile {
   truncate(sizeBytes: number): void;
   /** Makes all that was written durable, on this thread. */
   syncNow(): void;
-  /** Like `syncNow`, but on another thread. */
+  /**
+   * Like `syncNow`, but on another thread.
+   * The two may overlap on a file that was opened with `create`. A failed write-back then fails both.
+   */
   sync(): Promise<void>;
   sizeBytes(): number;
   close(): void;
@@ -75,12 +78,35 @@ export interface FileSystem {
 
 const OPEN_FLAGS = { create: "wx+", write: "r+", read: "r", append: constants.O_WRONLY | constants.O_APPEND } as const;
 
+interface Descriptors {
+  readonly fd: number;
+  /** The descriptor for syncs on another thread. */
+  readonly backgroundFd: number;
+}
+
+/**
+ * A new file gets two descriptors, because Linux reports a failed write-back only once to each.
+ * Of two overlapping syncs on one descriptor, one would succeed although the bytes are not on the disk.
+ */
+function openDescriptors(path: string, mode: "create" | "write" | "read"): Descriptors {
+  const fd = openSync(path, OPEN_FLAGS[mode]);
+  try {
+    return { fd, backgroundFd: mode === "create" ? openSync(path, OPEN_FLAGS.write) : fd };
+  } catch (error) {
+    closeSync(fd);
+    unlinkSync(path);
+    throw error;
+  }
+}
+
 class NodeLogFile implements LogFile {
   readonly #fd: number;
+  readonly #backgroundFd: number;
   readonly #calls: DiskCalls;
 
-  constructor(fd: number, calls: DiskCalls) {
+  constructor({ fd, backgroundFd }: Descriptors, calls: DiskCalls) {
     this.#fd = fd;
+    this.#backgroundFd = backgroundFd;
     this.#calls = calls;
   }
 
@@ -113,7 +139,7 @@ class NodeLogFile implements LogFile {
 
   sync(): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();
-    fdatasync(this.#fd, (error) => (error ? reject(error) : resolve()));
+    fdatasync(this.#backgroundFd, (error) => (error ? reject(error) : resolve()));
     return this.#calls.watch("sync", promise);
   }
 
@@ -122,7 +148,9 @@ class NodeLogFile implements LogFile {
   }
 
   close(): void {
-    runBlocking(this.#calls, "other", () => closeSync(this.#fd));
+    runBlocking(this.#calls, "other", () => {
+      for (const fd of new Set([this.#backgroundFd, this.#fd])) closeSync(fd);
+    });
   }
 }
 
@@ -146,7 +174,7 @@ export class NodeFileSystem implements FileSystem {
 
   open(path: string, mode: "create" | "write" | "read"): LogFile {
     return new NodeLogFile(
-      runBlocking(this.#calls, "other", () => openSync(path, OPEN_FLAGS[mode])),
+      runBlocking(this.#calls, "other", () => openDescriptors(path, mode)),
       this.#calls,
     );
   }

@@ -1,6 +1,7 @@
 /**
  * Scans the log at startup, and builds the index of where each slot's entries are stored.
  * It truncates an incomplete write and zeros at the log's end (docs/formats/binlog.md, "Damage").
+ * It writes the bytes after the last proven sync again, because a sync of them may have failed.
  * It executes no entries. The replay does that later, using the index.
  *
  * It throws an OperatingError with the file and offset in these cases:
@@ -153,7 +154,7 @@ class Recovery {
     // Truncate only after all checks have passed, so that a refused log stays unchanged.
     cut();
     this.#removeEmptyLast();
-    this.#syncAll();
+    this.#rewriteUnproven();
     return {
       index: this.#index,
       raftStates: this.#raftStates,
@@ -188,11 +189,12 @@ class Recovery {
     return this.#files.list(this.#options.directory).filter((name) => parseSegmentName(name) !== undefined);
   }
 
-  #readAll(path: string): Buffer {
+  /** Reads a file from the offset `from` to its end. */
+  #readAll(path: string, from = 0): Buffer {
     const file = this.#files.open(path, "read");
     try {
-      const bytes = Buffer.allocUnsafeSlow(file.sizeBytes());
-      return bytes.subarray(0, file.read(bytes, 0));
+      const bytes = Buffer.allocUnsafeSlow(Math.max(0, file.sizeBytes() - from));
+      return bytes.subarray(0, file.read(bytes, from));
     } finally {
       file.close();
     }
@@ -386,19 +388,40 @@ class Recovery {
   }
 
   /**
-   * Syncs the segments that the previous process may have left unsynced in the page cache.
-   * Their entries are about to be replayed, and the database must never get ahead of the log on disk.
+   * Makes the log durable from the last proven sync on.
+   * Its entries are about to be replayed, and the database must never get ahead of the log on disk.
+   * A sync alone would prove nothing. After a failed write-back, Linux marks the pages clean and keeps their bytes readable.
    */
-  #syncAll(): void {
+  #rewriteUnproven(): void {
+    const proven = this.#durable;
     for (const segment of this.#index.segments) {
-      if (segment.firstSequence < this.#durable.segment) continue;
-      const file = this.#files.open(segment.path, "write");
-      file.syncNow();
-      file.close();
+      if (segment.firstSequence < proven.segment) continue;
+      this.#rewrite(segment, segment.firstSequence === proven.segment ? proven.offset : 0);
     }
     this.#files.syncDirectory(this.#options.directory);
     const last = this.#index.segments.at(-1);
     this.#durable = { segment: last?.firstSequence ?? 0, offset: last?.sizeBytes ?? 0 };
+  }
+
+  /** Writes and syncs a segment from the offset `from` on, which is 0 or the start of a record. */
+  #rewrite({ path, sizeBytes }: Segment, from: number): void {
+    // Keeping every scanned segment would take too much memory, so the bytes are read and checked again.
+    const bytes = this.#readAll(path, from);
+    const hasHeader = from > 0 || decodeSegmentHeader(bytes, path) !== undefined;
+    if (!hasHeader || from + validRecordsEnd(bytes, from > 0 ? 0 : SEGMENT_HEADER_BYTES) < sizeBytes) {
+      throw new OperatingError(
+        "BinlogChanged",
+        `${path}: unsynced records have vanished during recovery, because the disk had failed to store them; check the kernel log, and start the node again`,
+        { data: { path } },
+      );
+    }
+    const file = this.#files.open(path, "write");
+    try {
+      file.write(bytes, { start: 0, end: bytes.length }, from);
+      file.syncNow();
+    } finally {
+      file.close();
+    }
   }
 
   /** Truncates a file at `offset`, or deletes it if `offset` is 0. */
@@ -457,6 +480,14 @@ function recordEnd(bytes: Buffer, view: DataView, at: number): number | undefine
   const end = at + RECORD_HEADER_BYTES + size;
   if (size === 0 || size > MAX_BODY_BYTES || end > bytes.length) return undefined;
   return crc32InView(view, at + RECORD_HEADER_BYTES, end) === view.getUint32(at + 4) ? end : undefined;
+}
+
+/** Returns the offset at which the valid records that start at `from` end. */
+function validRecordsEnd(bytes: Buffer, from: number): number {
+  const view = viewOf(bytes);
+  let at = from;
+  for (let end = recordEnd(bytes, view, at); end !== undefined; end = recordEnd(bytes, view, at)) at = end;
+  return at;
 }
 
 /**

@@ -12,20 +12,28 @@
  * A missing file does not, because it means that the directory is new or comes from an earlier release.
  *
  * Invariant: the node replaces the state "synced" before it acknowledges any unsynced entry.
+ * So a failed sync of the file stops the node. The next process writes the file again, even if its state seems right.
  */
 
 import { join } from "node:path";
-import { codeOf, messageOf } from "../base/errors.ts";
+import { codeOf, messageOf, OperatingError } from "../base/errors.ts";
 import type { Logger } from "../base/log.ts";
 import type { FileSystem, LogFile } from "./file-system.ts";
+import type { SyncerDeps } from "./syncer.ts";
 
 const NAME = "sync-mark";
 const SIZE_BYTES = 128;
+
+export interface SyncMarkDeps extends Pick<SyncerDeps, "fatal"> {
+  readonly files: FileSystem;
+  readonly logger: Logger;
+}
 
 export class SyncMark {
   readonly #directory: string;
   readonly #files: FileSystem;
   readonly #logger: Logger;
+  readonly #fatal: SyncMarkDeps["fatal"];
   /** The state that is stored in the file. Undefined if there is no file. */
   #stored: string | undefined;
   #isSuspect: boolean;
@@ -35,10 +43,11 @@ export class SyncMark {
   #isDurable = false;
 
   /** Reads the `sync-mark` file. The file is not written until `setSynced` is called. */
-  constructor(directory: string, deps: { readonly files: FileSystem; readonly logger: Logger }) {
+  constructor(directory: string, deps: SyncMarkDeps) {
     this.#directory = directory;
     this.#files = deps.files;
     this.#logger = deps.logger;
+    this.#fatal = deps.fatal;
     this.#stored = this.#read();
     this.#isSuspect = this.#stored !== undefined && this.#stored !== "synced";
   }
@@ -120,7 +129,18 @@ export class SyncMark {
       file.truncate(0);
       throw error;
     } finally {
+      this.#sync(file);
+    }
+  }
+
+  #sync(file: LogFile): void {
+    try {
       file.syncNow();
+    } catch (cause) {
+      const path = join(this.#directory, NAME);
+      const text = `${path}: fsync failed: ${messageOf(cause)}; the node stops, because a power cut could go unnoticed`;
+      this.#fatal(new OperatingError("BinlogSyncFailed", text, { data: { path }, cause }));
+      throw cause;
     }
   }
 }

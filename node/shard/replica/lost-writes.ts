@@ -33,7 +33,8 @@ async function tryWrite(files: FileSystem, path: string, bytes: Buffer): Promise
   const found = await readIfPresent(files, path, bytes.length + 1);
   if (found !== undefined) {
     if (!found.equals(bytes)) return false;
-    await files.writeInBackground(path, Buffer.alloc(0), { mode: "write", sync: true });
+    // Write the bytes again. If their sync has failed, they are only in the page cache, and another sync would skip them.
+    await files.writeInBackground(path, bytes, { mode: "write", sync: true });
     return true;
   }
   try {

@@ -1,6 +1,7 @@
-import { writeFileSync } from "node:fs";
+import fs, { writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { NodeFileSystem } from "../../../node/binlog/file-system.ts";
 import { describeFileSystem } from "../../contract/file-system.contract.ts";
 import { MemoryFileSystem } from "../../support/storage/memory-file-system.ts";
@@ -32,6 +33,25 @@ test("each call is reported to the disk meter, even if it fails", async () => {
   expect(reported.join(" ")).toBe("other end logWrite end logWrite end other end sync other end logWrite end");
 });
 
+test("blocking and background syncs use different descriptors, because Linux reports an error once to each", async () => {
+  const spies = [vi.spyOn(fs, "fdatasync"), vi.spyOn(fs, "fdatasyncSync")];
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    for (const spy of spies) spy.mockRestore();
+    syncBuiltinESMExports();
+  });
+  const file = new NodeFileSystem().open(join(root, "synced twice"), "create");
+  const syncing = file.sync();
+  file.syncNow();
+  await syncing;
+  const descriptors = new Set(spies.map((spy) => spy.mock.lastCall?.[0] as number));
+  expect([...descriptors].map((fd) => fs.fstatSync(fd).ino)).toEqual(
+    spies.map(() => fs.statSync(join(root, "synced twice")).ino),
+  );
+  file.close();
+  for (const fd of descriptors) expect(() => fs.fstatSync(fd)).toThrow("EBADF");
+});
+
 function contentOf(files: MemoryFileSystem, path: string): string {
   const file = files.open(path, "read");
   const bytes = Buffer.alloc(100);
@@ -51,6 +71,26 @@ test("a simulated power cut keeps all synced bytes", () => {
     expect(contentOf(files, "/d/a").slice(0, 5)).toBe("hello");
     expect(contentOf(files, "/d/a").length).toBeLessThanOrEqual(10);
   }
+});
+
+test.each([
+  ["loses its bytes although a later sync succeeds", false, "hello\0\0\0\0\0"],
+  ["loses nothing if the bytes are written again", true, "helloworld"],
+])("a simulated failure of a sync %s", (_, isRewritten, onDisk) => {
+  const files = new MemoryFileSystem();
+  const file = files.open("/d/a", "create");
+  const write = (text: string, position: number) => file.write(Buffer.from(text), { start: 0, end: 5 }, position);
+  write("hello", 0);
+  file.syncNow();
+  write("world", 5);
+  files.failSyncWith = "EIO";
+  expect(() => file.syncNow()).toThrow("EIO");
+  files.failSyncWith = undefined;
+  if (isRewritten) write("world", 5);
+  file.syncNow();
+  expect(contentOf(files, "/d/a")).toBe("helloworld");
+  files.dropPageCache();
+  expect(contentOf(files, "/d/a")).toBe(onDisk);
 });
 
 test("a simulated full disk writes part of the data and then throws ENOSPC", () => {

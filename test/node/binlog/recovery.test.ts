@@ -1,9 +1,10 @@
+import { basename } from "node:path";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { Argv } from "../../../node/base/argv.ts";
 import { crc32 } from "../../../node/base/bytes/crc32.ts";
-import { encodeDurable } from "../../../node/binlog/local-record.ts";
-import { frameRecord } from "../../../node/binlog/segment.ts";
+import { encodeDurable, type LogPlace } from "../../../node/binlog/local-record.ts";
+import { frameRecord, parseSegmentName } from "../../../node/binlog/segment.ts";
 import type { FsyncPolicy } from "../../../node/binlog/syncer.ts";
 import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import { budget } from "../../support/random-budget.ts";
@@ -414,6 +415,58 @@ test("after a power cut, the log holds a prefix of the writes that includes ever
     }),
     { numRuns: budget(300) },
   );
+});
+
+/** Writes entries of several pages, whose sync fails once. Returns the values of all entries. */
+async function failOneSync(machine: TestLog, segmentBytes: number): Promise<string[]> {
+  const { log } = writeTurns(machine, 3, { fsync: "no", segmentBytes });
+  await log.syncer.sync();
+  const values = COUNTING.slice(3, 9).map((value) => value.padEnd(3000, "."));
+  for (const value of values) {
+    appendSet(log, 0, value);
+    log.writer.endTurn();
+  }
+  machine.files.failSyncWith = "EIO";
+  await expect(log.syncer.sync()).rejects.toMatchObject({ code: "BinlogSyncFailed" });
+  machine.files.failSyncWith = undefined;
+  return [...COUNTING.slice(0, 3), ...values];
+}
+
+test.each([100_000, 5000])(
+  "entries whose sync has failed are on the disk after a recovery: segments of %i bytes",
+  async (segmentBytes) => {
+    const machine = new TestLog();
+    const values = await failOneSync(machine, segmentBytes);
+    const log = machine.open({ fsync: "always", segmentBytes });
+    appendSet(log, 0, "more");
+    log.writer.endTurn();
+    machine.files.losePower(1);
+    expect(readValues(machine.open(), 0)).toEqual([...values, "more"]);
+  },
+);
+
+test("recovery fails if the pages of a failed sync are evicted while it runs, and the next one truncates them", async () => {
+  const machine = new TestLog();
+  await failOneSync(machine, 100_000);
+  machine.files.onBlockingCall = (name) => name === "read" && machine.files.dropPageCache();
+  expect(() => machine.open()).toThrow(expect.objectContaining({ code: "BinlogChanged" }));
+  expect(readValues(machine.open(), 0)).toEqual(COUNTING.slice(0, 3));
+});
+
+test("recovery writes no byte that is known to be synced", async () => {
+  const machine = new TestLog();
+  const { log } = writeTurns(machine, 50, { fsync: "always", segmentBytes: 1000 });
+  const { durable } = log.syncer;
+  const starts: LogPlace[] = [];
+  const open = machine.files.open.bind(machine.files);
+  machine.files.open = (path, mode) => {
+    const file = open(path, mode);
+    const segment = parseSegmentName(basename(path)) as number;
+    if (mode === "write") file.write = (_buf, _range, offset) => starts.push({ segment, offset });
+    return file;
+  };
+  machine.open();
+  expect(starts).toEqual([durable]);
 });
 
 test("recovery rejects an entry with a valid CRC that does not chain to the slot's previous entry", () => {

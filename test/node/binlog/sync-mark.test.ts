@@ -57,12 +57,14 @@ test.each([
   const files = new MemoryFileSystem();
   const bytes = Buffer.from(state && `${state.padEnd(127)}\n`);
   files.open("/data/sync-mark", "create").write(bytes, { start: 0, end: bytes.length }, 0);
-  expect(new SyncMark("/data", { files, logger: silentLogger }).isSuspect).toBe(isSuspect);
+  expect(new SyncMark("/data", { files, logger: silentLogger, fatal: () => expect.unreachable() }).isSuspect).toBe(
+    isSuspect,
+  );
 });
 
 test("a change of suspicion needs no sync while the log is unsynced, because the next start suspects it anyway", () => {
   const files = new MemoryFileSystem();
-  const open = () => new SyncMark("/data", { files, logger: silentLogger });
+  const open = () => new SyncMark("/data", { files, logger: silentLogger, fatal: () => expect.unreachable() });
   const mark = open();
   mark.setSynced(true);
   mark.setSynced(false);
@@ -70,4 +72,19 @@ test("a change of suspicion needs no sync while the log is unsynced, because the
   mark.setIncomplete(false);
   files.losePower(1);
   expect([files.syncCount, open().isSuspect]).toEqual([2, true]);
+});
+
+test("a failed sync of the mark stops the node, and the next start writes the mark again", () => {
+  const files = new MemoryFileSystem();
+  const fatals: unknown[] = [];
+  const open = () => new SyncMark("/data", { files, logger: silentLogger, fatal: (error) => fatals.push(error) });
+  const mark = open();
+  mark.setSynced(true);
+  files.failSyncWith = "EIO";
+  mark.setSynced(false);
+  expect(fatals).toMatchObject([{ code: "BinlogSyncFailed" }]);
+  files.failSyncWith = undefined;
+  open().setSynced(false);
+  files.losePower(1);
+  expect(open().isSuspect).toBe(true);
 });

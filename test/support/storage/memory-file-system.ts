@@ -1,10 +1,15 @@
 /**
  * An in-memory FileSystem that passes the contract suite, and can inject faults: a power failure that loses some or all unsynced
  * data, a full disk, a torn write and a failing sync.
+ *
+ * A failed sync behaves as on Linux: it marks the file's dirty pages clean. Reads still return their new bytes, and later syncs
+ * succeed without them. The bytes are gone once the page cache is dropped, unless the pages were written again.
  */
 
 import { Prng } from "../../../node/base/prng.ts";
 import type { BackgroundWrite, FileSystem, LogFile } from "../../../node/binlog/file-system.ts";
+
+const PAGE_BYTES = 4096;
 
 class FileError extends Error {
   readonly code: string;
@@ -20,6 +25,8 @@ interface MemoryFile {
   /** The file's contents at its last sync, which survive a power failure. */
   synced: Buffer;
   isEntrySynced: boolean;
+  /** The offsets of the pages that a failed sync has marked clean, although the disk lacks their bytes. */
+  lostPages: readonly number[];
 }
 
 export class MemoryFileSystem implements FileSystem {
@@ -94,7 +101,13 @@ export class MemoryFileSystem implements FileSystem {
     const known = this.files.get(path);
     if (mode === "create" && known) throw new FileError("EEXIST", path);
     if (mode !== "create" && !known) throw new FileError("ENOENT", path);
-    const file = known ?? { bytes: Buffer.alloc(0), sizeBytes: 0, synced: Buffer.alloc(0), isEntrySynced: false };
+    const file = known ?? {
+      bytes: Buffer.alloc(0),
+      sizeBytes: 0,
+      synced: Buffer.alloc(0),
+      isEntrySynced: false,
+      lostPages: [],
+    };
     this.files.set(path, file);
     return new MemoryLogFile(this, file, path);
   }
@@ -173,12 +186,21 @@ export class MemoryFileSystem implements FileSystem {
     return next;
   }
 
+  /** Evicts the clean pages, so that reads return what the disk has. */
+  dropPageCache(): void {
+    for (const file of this.files.values()) {
+      revertLostPages(file, file.bytes);
+      file.lostPages = [];
+    }
+  }
+
   /** Simulates a power failure. Each file loses a part of its unsynced data, which `seed` chooses. */
   losePower(seed: number): void {
     const prng = new Prng(seed);
     for (const [path, file] of this.#removed)
       if (!this.files.has(path) && prng.nextBelow(2) === 0) this.files.set(path, file);
     this.#removed.clear();
+    this.dropPageCache();
     for (const [path, file] of [...this.files]) {
       if (!file.isEntrySynced && file.synced.length === 0 && prng.nextBelow(2) === 0) {
         this.files.delete(path);
@@ -209,6 +231,23 @@ export class MemoryFileSystem implements FileSystem {
 function copyOut(file: MemoryFile, buf: Buffer, position: number): number {
   const end = Math.min(file.sizeBytes, position + buf.length);
   return position >= end ? 0 : file.bytes.copy(buf, 0, position, end);
+}
+
+/** Gives the file's lost pages in `target` the bytes that the disk has. A block that was never written reads as zeros. */
+function revertLostPages({ lostPages, synced }: MemoryFile, target: Buffer): void {
+  for (const at of lostPages) {
+    const page = target.subarray(at, at + PAGE_BYTES).fill(0);
+    synced.subarray(at, at + PAGE_BYTES).copy(page);
+  }
+}
+
+function findUnsyncedPages({ bytes, sizeBytes, synced }: MemoryFile): number[] {
+  const pages: number[] = [];
+  for (let at = 0; at < sizeBytes; at += PAGE_BYTES) {
+    const end = Math.min(sizeBytes, at + PAGE_BYTES);
+    if (!bytes.subarray(at, end).equals(synced.subarray(at, end))) pages.push(at);
+  }
+  return pages;
 }
 
 /**
@@ -249,11 +288,13 @@ class MemoryLogFile implements LogFile {
     this.#check();
     const wanted = range.end - range.start;
     const growth = Math.max(0, position + wanted - this.#file.sizeBytes);
-    const isFull = growth > this.#system.freeBytes;
+    const isFull = growth > Math.max(0, this.#system.freeBytes);
     const code = this.#system.failWriteWith ?? (isFull ? "ENOSPC" : undefined);
     const size = code === undefined ? wanted : Math.trunc(wanted / 2);
     this.#ensure(position + size);
     buf.copy(this.#file.bytes, position, range.start, range.start + size);
+    if (size > 0 && this.#file.lostPages.length > 0)
+      this.#file.lostPages = this.#file.lostPages.filter((at) => at + PAGE_BYTES <= position || at >= position + size);
     const end = Math.max(this.#file.sizeBytes, position + size);
     this.#system.freeBytes -= end - this.#file.sizeBytes;
     this.#file.sizeBytes = end;
@@ -278,6 +319,7 @@ class MemoryLogFile implements LogFile {
     if (sizeBytes < this.#file.sizeBytes) this.#file.bytes.fill(0, sizeBytes);
     this.#system.freeBytes += this.#file.sizeBytes - sizeBytes;
     this.#file.sizeBytes = sizeBytes;
+    this.#file.lostPages = this.#file.lostPages.filter((at) => at < sizeBytes);
   }
 
   syncNow(): void {
@@ -287,9 +329,15 @@ class MemoryLogFile implements LogFile {
 
   #sync(): void {
     this.#check();
-    if (this.#system.failSyncWith) throw new FileError(this.#system.failSyncWith, this.#path);
+    const file = this.#file;
+    if (this.#system.failSyncWith) {
+      file.lostPages = findUnsyncedPages(file);
+      throw new FileError(this.#system.failSyncWith, this.#path);
+    }
     this.#system.syncCount++;
-    this.#file.synced = Buffer.from(this.#file.bytes.subarray(0, this.#file.sizeBytes));
+    const synced = Buffer.from(file.bytes.subarray(0, file.sizeBytes));
+    revertLostPages(file, synced);
+    file.synced = synced;
   }
 
   async sync(): Promise<void> {

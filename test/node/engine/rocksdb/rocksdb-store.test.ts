@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { mkdirSync, statSync, symlinkSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, statSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { blobCompactionBytes } from "../../../../node/engine/rocksdb/blob-files.ts";
@@ -27,6 +27,18 @@ async function opened(location: string, tuning: RocksTuning = SMALL_TUNING) {
 }
 
 describeStore("RocksStore", async () => new RocksStore({ location: newLocation(), tuning: SMALL_TUNING }));
+
+test("after a crash, RocksDB moves its write-ahead log and its manifest to new files, so it trusts no earlier sync", async () => {
+  const [location, crashed] = [newLocation(), newLocation()];
+  await putAll(await opened(location), [[keyOf(0), Buffer.from("logged")]]);
+  cpSync(location, crashed, { recursive: true });
+  const listAppended = () => readdirSync(crashed).filter((name) => /^(\d+\.log|MANIFEST-\d+)$/.test(name));
+  const before = listAppended();
+  expect(before).toHaveLength(2);
+  const store = await opened(crashed);
+  expect(store.getSync(keyOf(0))).toEqual(Buffer.from("logged"));
+  expect(listAppended().filter((name) => before.includes(name))).toEqual([]);
+});
 
 test.runIf(canMount())(
   "after a disk-full error, RocksDB refuses writes until it is reopened, and keeps all acknowledged writes",

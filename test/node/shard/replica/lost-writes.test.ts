@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { writeLostWrites } from "../../../../node/shard/replica/lost-writes.ts";
 import { MemoryFileSystem } from "../../../support/storage/memory-file-system.ts";
 
@@ -26,4 +26,16 @@ test("saving the same lost writes again reuses a complete file, but not a trunca
   expect(await writeLostWrites(files, "/lost", lost)).toBe("/lost/1-2-3-4-2.log");
   expect(await writeLostWrites(files, "/lost", lost)).toBe("/lost/1-2-3-4-2.log");
   expect(files.list("/lost")).toEqual(["1-2-3-4-2.log", "1-2-3-4.log"]);
+});
+
+test("a file whose sync has failed is written again before it is reused", async () => {
+  const files = new MemoryFileSystem();
+  const lost = { table: 1, slot: 2, term: 3, firstIndex: 4, bodies: [Buffer.from("one")] };
+  files.failSyncWith = "EIO";
+  vi.spyOn(files, "removeInBackground").mockRejectedValueOnce(new Error("EIO"));
+  await expect(writeLostWrites(files, "/lost", lost)).rejects.toMatchObject({ code: "EIO" });
+  files.failSyncWith = undefined;
+  const path = await writeLostWrites(files, "/lost", lost);
+  files.losePower(1);
+  expect(files.files.get(path)?.bytes.toString("latin1", 8)).toBe("one");
 });

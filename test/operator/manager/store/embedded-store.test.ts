@@ -1,5 +1,5 @@
 import { randomBytes } from "node:crypto";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
@@ -36,6 +36,18 @@ describe("the embedded store", () => {
     expect(await again.get("/b")).toBeUndefined();
     expect((await again.list("/")).revision).toBeGreaterThan(revision);
     await again.close();
+  });
+
+  test("moves its log and its manifest to new files when it opens, so it trusts no earlier sync", async () => {
+    const path = freshPath();
+    const listAppended = async () => (await readdir(path)).filter((name) => /^(\d+\.log|MANIFEST-\d+)$/.test(name));
+    const store = await EmbeddedMetadataStore.open(path, clock);
+    await store.commit({ compares: [], writes: [{ kind: "put", key: "/a", value: Buffer.from("1") }] });
+    await store.close();
+    const before = await listAppended();
+    expect(before).toHaveLength(2);
+    await (await EmbeddedMetadataStore.open(path, clock)).close();
+    expect((await listAppended()).filter((name) => before.includes(name))).toEqual([]);
   });
 
   test("copies a small value, so that it does not keep a whole slab of Node's buffer pool alive", async () => {
