@@ -23,16 +23,19 @@ export const RECORD_STREAM = 6;
 export const RECORD_JSON = 7;
 export const RECORD_BLOOM = 8;
 
+export const RECORD_TYPES = [
+  RECORD_STRING,
+  RECORD_LIST,
+  RECORD_HASH,
+  RECORD_SET,
+  RECORD_ZSET,
+  RECORD_STREAM,
+  RECORD_JSON,
+  RECORD_BLOOM,
+] as const;
+
 /** A record's data type. It is stored in the low four bits of the record's first byte. */
-export type RecordType =
-  | typeof RECORD_STRING
-  | typeof RECORD_LIST
-  | typeof RECORD_HASH
-  | typeof RECORD_SET
-  | typeof RECORD_ZSET
-  | typeof RECORD_STREAM
-  | typeof RECORD_JSON
-  | typeof RECORD_BLOOM;
+export type RecordType = (typeof RECORD_TYPES)[number];
 
 /** The types whose value is a sequence of bytes: inline, or in a byte tree. */
 export type BytesType = typeof RECORD_STRING | typeof RECORD_JSON | typeof RECORD_BLOOM;

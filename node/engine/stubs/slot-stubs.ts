@@ -14,12 +14,14 @@
  */
 
 import { randomInt } from "node:crypto";
+import { assert } from "../../base/assert.ts";
 import type { BufferRange } from "../../base/bytes/bytes.ts";
 import { type HashKey, hash32 } from "../../base/bytes/hash.ts";
 import { type Generation, recordRange } from "../format/key-codec.ts";
 import {
   hasFieldExpiries,
   isRecordTree,
+  RECORD_TYPES,
   type RecordType,
   recordExpireAtMs,
   recordHeaderBytes,
@@ -40,7 +42,12 @@ const DOUBLED_PLACES = 512;
 const TAG_BITS = 6;
 const CHILD_BITS = 4;
 const [TYPE_SHIFT, LENGTH_SHIFT, EXPIRY_SHIFT] = [6, 9, 24];
-const TYPE_MASK = 7;
+/** A stub stores its record's type minus 1 in three bits. All eight values are taken, and a ninth would spill into the length. */
+const TYPE_MASK = (1 << (LENGTH_SHIFT - TYPE_SHIFT)) - 1;
+assert(
+  RECORD_TYPES.every((type) => type >= 1 && type - 1 <= TYPE_MASK),
+  "every record type fits the type bits of a stub",
+);
 const MAX_RECORD_BYTES = 0x7fff;
 /** A stub holds an expiry within 17 years before or after the opening of the slot's stubs. */
 const EXPIRY_SPAN_MS = 2 ** 40;
