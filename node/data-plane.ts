@@ -242,7 +242,7 @@ export class DataPlane implements Service {
   /**
    * Flushes everything that was executed before the call, without blocking commands. Afterwards `lastSaveMs` is at least the time
    * of the call, even if there was nothing to flush. Calls during a save share the next save.
-   * Rejects with the OperatingError `StoreFull` while the disk is full, or `StoreFailed` if the node is about to exit.
+   * Rejects with the errors of `Flusher.flush`, as on a full disk or if an append to the log fails meanwhile.
    */
   save(): Promise<void> {
     this.#nextSave ??= this.#saving.then(() => {

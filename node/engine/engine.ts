@@ -34,8 +34,11 @@ import { verifySize } from "./cleanup/size-check.ts";
 import { Sweeper } from "./cleanup/sweeper.ts";
 import { approximationOfCopy, EMPTY_APPROXIMATION } from "./counts/approximation.ts";
 import { chunkBytesFor, type EngineOptions } from "./engine-options.ts";
-import { Flusher, type FlusherDeps, type LogGate } from "./flush/flusher.ts";
+import { Flusher, type FlusherDeps } from "./flush/flusher.ts";
+import type { LogGate } from "./flush/job-writer.ts";
 import { dropPagesAhead } from "./flush/pages-ahead.ts";
+import { StoreLock } from "./flush/store-lock.ts";
+import { StoreRecovery, type StoreRecoveryDeps } from "./flush/store-recovery.ts";
 import {
   countersKey,
   droppedGenerationKey,
@@ -92,16 +95,16 @@ export interface EngineDeps {
   /** If absent, a read's whole duration counts as the disk's. */
   readonly measureSystem?: MeasureSystem | undefined;
   readonly log: LogGate;
-  readonly fatal: FlusherDeps["fatal"];
+  readonly fatal: StoreRecoveryDeps["fatal"];
   /** Called when damage makes the database refuse all writes. If this callback is given, damage is not fatal to the node. */
-  readonly onUnwritable?: FlusherDeps["onUnwritable"];
+  readonly onUnwritable?: StoreRecoveryDeps["onUnwritable"];
   /** Called when a long record's body is missing. The store reports all other damage itself. */
   readonly onDamage?: ((error: unknown) => void) | undefined;
   /** See FlusherDeps. If absent, a slot may be flushed up to any log index. */
   readonly ceilingOf?: FlusherDeps["ceilingOf"];
   readonly commitIndexOf?: FlusherDeps["commitIndexOf"];
-  /** See FlusherDeps. If absent, the disk is assumed to have room. */
-  readonly makeDiskRoom?: FlusherDeps["makeDiskRoom"];
+  /** See StoreRecoveryDeps. If absent, the disk is assumed to have room. */
+  readonly makeDiskRoom?: StoreRecoveryDeps["makeDiskRoom"];
   /** Whether the disk is too full for optional work, such as building an ordered index. If absent, the disk is assumed to have room. */
   readonly isDiskLow?: () => boolean;
   /** Whether clients use the slot on this node. Warming spares the cached entries of such slots. */
@@ -146,6 +149,8 @@ export interface StoredSlot {
 export class Engine {
   readonly account: TimeAccount;
   readonly memory: WorkingMemory;
+  readonly recovery: StoreRecovery;
+  readonly lock: StoreLock;
   readonly flusher: Flusher;
   readonly elasticCache: ElasticCache;
   readonly garbage: GarbageCollector;
@@ -210,25 +215,16 @@ export class Engine {
     this.#transaction = new OverlayTransaction(transactionDeps);
     this.#sides = new SideTransactions(transactionDeps);
     this.#lastingDeps = { ...transactionDeps, isLasting: true };
-    this.flusher = new Flusher(options, {
-      ...deps,
-      cache,
-      reads,
-      pace: new Pace(account, "flush"),
-      counters: () => this.#encodeCounters(),
-      ceilingOf: deps.ceilingOf ?? (() => Number.POSITIVE_INFINITY),
-      makeDiskRoom: deps.makeDiskRoom ?? (() => true),
-      onDroppedMarked: () => this.garbage.noteMarked(),
-      onIndexRefused: (space) => this.indexes.distrust(space),
-      onUnwritable: deps.onUnwritable ?? deps.fatal,
-    });
+    this.recovery = this.#createRecovery(deps);
+    this.lock = new StoreLock({ store, cache, reads, recovery: this.recovery });
+    this.flusher = this.#createFlusher(options, deps);
     this.elasticCache = new ElasticCache(options.cacheBytes, {
       cache,
       scaleDirtyLimit: (share) => this.flusher.scaleDirtyLimit(share),
     });
     this.incoming = new IncomingGenerations({
       store,
-      write: (batch, how) => this.flusher.write(batch, how),
+      write: this.lock.write,
       allot: (batch) => {
         const generation = this.#nextGeneration++;
         batch.put(countersKey(), this.#encodeCounters());
@@ -237,7 +233,7 @@ export class Engine {
       onDiscarded: () => this.garbage.noteDropped(),
     });
     const background = { store, cache, reads, clock, account, spaces: () => this.#spaces.values(), fatal: readFailed };
-    this.garbage = new GarbageCollector({ ...background, runAlone: (work) => this.flusher.runStep(work) });
+    this.garbage = new GarbageCollector({ ...background, runAlone: (work) => this.lock.runStep(work) });
     this.keyspaces = new KeyspaceCollector({
       ...background,
       begin: this.#beginFor("garbage"),
@@ -250,7 +246,7 @@ export class Engine {
     this.sweeper = new Sweeper({
       ...indexWork,
       expirer: this.expirer,
-      runAlone: (work) => this.flusher.runAlone(work),
+      runAlone: (work) => this.lock.runAlone(work),
       relief: () => this.flusher.relief(),
     });
     this.indexBuilder = new IndexBuilder({ ...indexWork, pieces: reads.pieces });
@@ -258,11 +254,36 @@ export class Engine {
     this.warmIntake = new WarmIntake({ cache, reads, clock, isServed: deps.isServed ?? (() => false) });
   }
 
+  #createRecovery({ store, fatal, onUnwritable = fatal, makeDiskRoom = () => true }: EngineDeps): StoreRecovery {
+    return new StoreRecovery({
+      store,
+      cache: this.#cache,
+      reads: this.#reads,
+      makeDiskRoom,
+      onIndexRefused: (space) => this.indexes.distrust(space),
+      onUnwritable,
+      fatal,
+    });
+  }
+
+  #createFlusher(options: EngineOptions, deps: EngineDeps): Flusher {
+    return new Flusher(options, {
+      ...deps,
+      cache: this.#cache,
+      lock: this.lock,
+      recovery: this.recovery,
+      pace: new Pace(this.account, "flush"),
+      counters: () => this.#encodeCounters(),
+      ceilingOf: deps.ceilingOf ?? (() => Number.POSITIVE_INFINITY),
+      onDroppedMarked: () => this.garbage.noteMarked(),
+    });
+  }
+
   #slotChanges(): SlotChanges {
     return {
       switchGeneration: (space) => this.#switchGeneration(space),
       fail: (error) => {
-        this.flusher.fail(error);
+        this.recovery.fail(error);
         throw error;
       },
     };
@@ -282,8 +303,8 @@ export class Engine {
     return {
       ...background,
       indexes: this.indexes,
-      runAlone: (work) => this.flusher.runStep(work),
-      write: (batch) => this.flusher.write(batch, { sync: true }),
+      runAlone: (work) => this.lock.runStep(work),
+      write: (batch) => this.lock.write(batch, { sync: true }),
       isDiskLow: isDiskLow ?? (() => false),
     };
   }
@@ -322,7 +343,7 @@ export class Engine {
   async close(): Promise<void> {
     await this.abandon();
     try {
-      await this.flusher.flushAll();
+      await this.flusher.flushRest();
     } finally {
       this.#reads.stop();
       await this.#store.close();
@@ -401,14 +422,14 @@ export class Engine {
    */
   async dropSlot(table: number, slot: number): Promise<void> {
     this.closeSlot(table, slot);
-    await this.flusher.runAlone(async () => {
+    await this.lock.runAlone(async () => {
       await this.incoming.discardKept({ table, slot });
       const [stored] = await this.#store.getMany([slotKey(table, slot)]);
       const batch = this.#store.newBatch();
       this.#markStored(batch, { table, slot }, stored);
       batch.delete(slotKey(table, slot));
       batch.put(countersKey(), this.#encodeCounters());
-      await this.flusher.write(batch, { sync: true });
+      await this.lock.write(batch, { sync: true });
     });
     this.#stored.delete(nameOf(table, slot));
     this.#closed.delete(nameOf(table, slot));
@@ -425,7 +446,7 @@ export class Engine {
     const record = space.approximation
       ? { ...copied, isSizeVerified: false, approximation: approximationOfCopy(copied.sizeBytes) }
       : copied;
-    await this.flusher.runAlone(async () => {
+    await this.lock.runAlone(async () => {
       const [stored] = await this.#store.getMany([slotKey(space.table, space.slot)]);
       const index = await this.indexes.fetch(record);
       await log();
@@ -434,7 +455,7 @@ export class Engine {
       batch.delete(incomingGenerationKey(record.generation));
       batch.put(slotKey(space.table, space.slot), encodeSlotRecord(record));
       batch.put(countersKey(), this.#encodeCounters());
-      await this.flusher.write(batch, { sync: true });
+      await this.lock.write(batch, { sync: true });
       this.garbage.noteObsolete(space, space.flushed);
       space.flushed = record;
       // Reset the in-memory state to the new record, unless the replica was dropped while the batch was being written.
@@ -521,20 +542,20 @@ export class Engine {
       tx: this.#transaction,
       pace: new Pace(this.account, "command", origin.table),
       forget: () => this.#byGeneration.delete(space.generation | 0),
-      fail: (error) => this.flusher.fail(error),
+      fail: (error) => this.recovery.fail(error),
     });
   }
 
   /**
    * Rolls a slot back to its flushed state, after the log has refused entries that were already executed.
-   * The caller must block the slot's commands until this resolves, and then replay the log after the applied index.
-   * Does nothing if the database may contain entries after log index `limit`.
+   * The caller must block the slot's commands until this resolves, and then replay the log up to the index `limit`.
+   * Does nothing if the database may contain later entries. Without `limit`, all unflushed changes are given up.
    */
-  async revert(space: SlotSpace, limit = Number.POSITIVE_INFINITY): Promise<void> {
+  async revert(space: SlotSpace, limit?: number): Promise<void> {
     const { generation } = space;
-    await this.flusher.runOnceOpen(async () => {
+    await this.lock.runOnceOpen(async () => {
       const index = await this.indexes.fetch(space.flushed);
-      if (this.flusher.storedIndex(space) <= limit) this.#restore(space, index);
+      if (limit === undefined || this.recovery.storedIndex(space) <= limit) this.#restore(space, index, limit);
     });
     if (generation !== space.generation) this.garbage.noteDropped();
   }
@@ -544,9 +565,9 @@ export class Engine {
    * Call it when the log entries that created those pages are truncated. Does nothing if the disk is full.
    */
   async dropPagesAhead(space: SlotSpace): Promise<void> {
-    const { flusher } = this;
+    const { lock } = this;
     try {
-      await flusher.runAlone(() => dropPagesAhead(space, this.#store, (batch) => flusher.write(batch, { sync: true })));
+      await lock.runAlone(() => dropPagesAhead(space, this.#store, (batch) => lock.write(batch, { sync: true })));
     } catch (error) {
       if (codeOf(error) !== "StoreFull") throw error;
     }
@@ -562,7 +583,7 @@ export class Engine {
 
   /** Measures the slot's data in the database, and corrects the slot's `sizeBytes` (size-check.ts). */
   verifySize(space: SlotSpace, signal: AbortSignal): Promise<void> {
-    const runAlone = (work: () => Promise<void>) => this.flusher.runAlone(work);
+    const runAlone = (work: () => Promise<void>) => this.lock.runAlone(work);
     const pace = new Pace(this.account, "check", space.table);
     return verifySize(space, { store: this.#store, pace, dirty: this.#cache.dirty, runAlone }, signal);
   }
@@ -637,8 +658,9 @@ export class Engine {
   }
 
   /** Resets the slot to `space.flushed`. All dirty changes are discarded, including the expirer's recent removals. */
-  #restore(space: SlotSpace, index: IndexState | undefined): void {
+  #restore(space: SlotSpace, index: IndexState | undefined, replayIndex = 0): void {
     const { dirty } = this.#cache;
+    this.flusher.noteRollback(space, replayIndex);
     this.#cache.dropListed(dirty.abandon(space));
     dirty.forget(space);
     this.#byGeneration.delete(space.generation | 0);

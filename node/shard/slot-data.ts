@@ -257,7 +257,7 @@ export class SlotData {
    * A flush that failed on a full disk counts too, because its data may reappear when the database is reopened.
    */
   get storedIndex(): number {
-    return this.#engine.flusher.storedIndex(this.space);
+    return this.#engine.recovery.storedIndex(this.space);
   }
 
   /** Deletes the pages that an unfinished flush has written. Call it before their entries are cut from the log. */

@@ -3,7 +3,7 @@
 import { nextTurn } from "../base/clock.ts";
 import { OperatingError } from "../base/errors.ts";
 import type { Binlog } from "../binlog/binlog.ts";
-import type { AppliedSpace, LogGate } from "../engine/flush/flusher.ts";
+import type { AppliedSpace, LogGate } from "../engine/flush/job-writer.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { Shards } from "./shards.ts";
 

@@ -213,7 +213,7 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
     "1 / {cacheBytes / #, MAX_DIRTY_BYTES}",
     "MAX_DIRTY_BYTES",
     "LEAST_DIRTY_SHARE",
-    "flusher: PRESSURE",
+    "flush-policy: PRESSURE",
     "MAX_WRITE_DELAY_MS",
     "OVERRUN.dirtyLimits",
     "OVERRUN.limitMs",

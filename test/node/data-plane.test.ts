@@ -176,6 +176,22 @@ test("save() resolves once earlier writes are in the database, and calls during 
   await expect(plane.save()).rejects.toThrow("the disk is full");
 });
 
+test.each<[string, (node: TestDataPlane) => Promise<unknown>]>([
+  ["a save", ({ plane }) => plane.save()],
+  ["the snapshot for a verification or for lost writes", (node) => node.replica(0).openStored()],
+  ["the snapshot for a follower", (node) => node.replica(0).openSnapshot(0)],
+])("%s fails if a log append fails during its flush", async (_, flush) => {
+  const node = await new TestDataPlane(new TestDisk()).lead(1);
+  const { lastSaveMs } = node.plane;
+  await node.run(0, "SET", "acknowledged", 1);
+  await node.endTurn();
+  node.clock.advance(100);
+  node.disk.files.failWriteWith = "EIO";
+  await node.run(0, "SET", "refused", 1);
+  await expect(flush(node)).rejects.toMatchObject({ code: "LogRefused" });
+  expect([node.plane.lastSaveMs, node.fatals]).toEqual([lastSaveMs, []]);
+});
+
 test.each([20, 500, 5000])(
   "LTRIM of an uncached list reduces the slot's size: elements of %i bytes",
   async (length) => {

@@ -48,7 +48,7 @@ export const COMPACT_FROM_BYTES = 8 * 1024 * 1024;
 const SWEEP_ITEMS = 2048;
 
 export interface GarbageDeps extends BackgroundDeps {
-  /** Runs `work` while no flush is running (`Flusher.runStep`). */
+  /** Runs `work` while no flush is running (`StoreLock.runStep`). */
   readonly runAlone: (work: () => Promise<void>) => Promise<void>;
 }
 

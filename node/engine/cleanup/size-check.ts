@@ -23,7 +23,7 @@ export interface SizeCheckDeps {
   readonly store: Store;
   readonly pace: Pace;
   readonly dirty: DirtyTracker;
-  /** Runs `work` while no flush is running (`Flusher.runAlone`). */
+  /** Runs `work` while no flush is running (`StoreLock.runAlone`). */
   readonly runAlone: (work: () => Promise<void>) => Promise<void>;
 }
 

@@ -46,7 +46,7 @@ const EMPTY_STEP: SweepStep = { readCount: 0, readBytes: 0, expiredCount: 0 };
 
 export interface SweepDeps extends BackgroundDeps {
   readonly expirer: Expirer;
-  /** Runs `work` while no flush is running (`Flusher.runAlone`). */
+  /** Runs `work` while no flush is running (`StoreLock.runAlone`). */
   readonly runAlone: (work: () => Promise<void>) => Promise<void>;
   /** See `Flusher.relief`. */
   readonly relief: () => Promise<void> | undefined;

@@ -29,7 +29,7 @@ const LOW_DISK_RUNS = 32;
 
 export interface IndexWorkDeps extends BackgroundDeps {
   readonly indexes: IndexSwitch;
-  /** Runs `work` while no flush is running (`Flusher.runStep`). */
+  /** Runs `work` while no flush is running (`StoreLock.runStep`). */
   readonly runAlone: (work: () => Promise<void>) => Promise<void>;
   readonly write: (batch: StoreBatch) => Promise<void>;
   readonly isDiskLow: () => boolean;

@@ -45,7 +45,7 @@ export class EngineSlotCopies implements SlotCopies {
 
   /**
    * Opens a snapshot to send.
-   * @throws OperatingError StoreFull if the dirty records cannot be flushed, or SourceDiskShort (source-room.ts).
+   * @throws OperatingError SourceDiskShort (source-room.ts), and the errors of `Flusher.flush`.
    */
   async open(shard: SlotShard, receiverIndex: number, skipsIndex: boolean): Promise<SnapshotSource> {
     const { engine, room } = this.#deps;
@@ -65,7 +65,7 @@ export class EngineSlotCopies implements SlotCopies {
     const kept = engine.incoming.take(shard);
     const generation = kept ?? (await engine.incoming.create(shard));
     await separateFiles(shard, this.#deps);
-    const write = engine.flusher.write.bind(engine.flusher);
+    const { write } = engine.lock;
     const copy = new IncomingCopy(generation, kept !== undefined, {
       store,
       write,
@@ -98,7 +98,7 @@ export class EngineSlotCopies implements SlotCopies {
     this.#deps.engine.incoming.discardKept(shard).catch(() => undefined);
   }
 
-  /** Flushes the slot, and opens a read-only snapshot of it. @throws OperatingError StoreFull if the disk is too full to flush. */
+  /** Flushes the slot, and opens a read-only snapshot of it. @throws the errors of `Flusher.flush`. */
   async openStored(shard: SlotShard): Promise<StoredSlot> {
     const { engine, store } = this.#deps;
     const space = spaceOf(engine, shard);

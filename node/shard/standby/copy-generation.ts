@@ -96,7 +96,7 @@ export class CopyGeneration {
       batch.put(storeKey, record);
       sizeBytes += key.length + record.length;
     }
-    await engine.flusher.write(batch, { sync: true });
+    await engine.lock.write(batch, { sync: true });
     map.count(place.keyspace, strings.length, 0);
     const counts = { keyCount: keyCount + strings.length, expiringCount, sizeBytes, databases: map.toRecord() };
     return { generation, nextTreeId, nowMs, ...counts };
@@ -130,7 +130,7 @@ export class CopyGeneration {
     const { engine, store, room } = this.#deps;
     const { sizeBytes } = this.#state;
     if (room.refuseCopy(sizeBytes) !== undefined) this.#checkRoom(estimateCompressedShare(first) * sizeBytes);
-    const write = engine.flusher.write.bind(engine.flusher);
+    const { write } = engine.lock;
     const pace = new Pace(engine.account, "copy", this.#shard.table);
     return new IncomingCopy(await engine.incoming.create(undefined), false, {
       store,

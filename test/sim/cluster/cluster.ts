@@ -285,7 +285,7 @@ export class Cluster {
     for (const { host, node } of this.machines) {
       if (!node?.takesClients || node.isStopping || !node.agent.isConfirmed) return `${host} is not ready`;
       if (node.agent.current()?.epoch !== state.epoch) return `${host} has an old topology`;
-      if (node.plane?.engine.flusher.isFull) return `${host} has not reopened its database after a full disk`;
+      if (node.plane?.engine.recovery.isFull) return `${host} has not reopened its database after a full disk`;
       if (node.openCount > 0) {
         const open = this.clients.commands.find((one) => one.node === node && one.reply === undefined);
         return `${host} owes a reply${open ? ` to a command of ${open.sentMs.toFixed(2)} in slot ${open.slot}` : ""}`;

@@ -253,7 +253,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     story: "consistent/tornTurns",
   },
   "flush-past-commit": {
-    file: "node/engine/flush/flusher.ts",
+    file: "node/engine/flush/flush-queue.ts",
     edits: [["this.#deps.commitIndexOf?.(space) ?? ", ""]],
     foundBy: /^past the commit/,
     story: "consistent/noMajority",

@@ -2,7 +2,8 @@
 
 import { inSuite } from "./mutant.ts";
 
-const FLUSHER = "node/engine/flush/flusher.ts";
+const WRITER = "node/engine/flush/job-writer.ts";
+const RECOVERY = "node/engine/flush/store-recovery.ts";
 const STORE = "node/engine/rocksdb/rocksdb-store.ts";
 const NODE_STORE = "node/storage/node-store.ts";
 const END = 'await opening.thread.call("endBulk", []);';
@@ -12,36 +13,36 @@ const ROLLED_BACK = { test: "rolled back", foundBy: /unsaved batch/ };
 
 const IN_FLUSHER = inSuite("test/node/engine/flush/bulk-job.test.ts", {
   "bulk-ahead-of-log": {
-    file: FLUSHER,
-    edits: [["await this.#deps.log.syncExecuted(job.filter(", "void (job.filter("]],
+    file: WRITER,
+    edits: [["await this.#deps.log.syncExecuted(parts.filter(", "void (parts.filter("]],
     test: "before the binlog",
     foundBy: /ahead of the log/,
   },
   "bulk-settled-early": {
-    file: FLUSHER,
+    file: WRITER,
     edits: [
       [
         "return await writeBulkJob(",
-        "for (const part of job) part.space.flushed = part.frozen.record; return await writeBulkJob(",
+        "for (const part of parts) part.space.flushed = part.frozen.record; return await writeBulkJob(",
       ],
     ],
     test: "only at its end",
     foundBy: /settled early/,
   },
   "bulk-on-low-disk": {
-    file: FLUSHER,
+    file: WRITER,
     edits: [[" && !isDiskLow?.();", ";"]],
     test: "low disk",
     foundBy: /needless bulk/,
   },
   "bulk-stays-visible": {
-    file: FLUSHER,
+    file: RECOVERY,
     edits: [["await this.#dropUnsaved()", "await Promise.resolve()"]],
     ...ROLLED_BACK,
   },
   "bulk-damage-not-in-doubt": {
-    file: FLUSHER,
-    edits: [["if (this.#isWritingBulk) this.#doubtful.note(parts);", ""]],
+    file: RECOVERY,
+    edits: [["if (isBulk) this.#doubtful.note(parts);", ""]],
     ...ROLLED_BACK,
   },
   "collect-by-unsaved-tree-mark": {
@@ -61,8 +62,8 @@ const IN_FLUSHER = inSuite("test/node/engine/flush/bulk-job.test.ts", {
     ...COLLECTED,
   },
   "bulk-failure-reported-as-saved": {
-    file: FLUSHER,
-    edits: [[' || outcome === "full"', ""]],
+    file: RECOVERY,
+    edits: [["this.fail(failure));\n    return fault;", 'this.fail(failure));\n    return "written" as never;']],
     test: "rolled back",
     foundBy: /instead of rejecting/,
   },

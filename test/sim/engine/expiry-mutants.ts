@@ -82,7 +82,7 @@ export const EXPIRY_MUTANTS = inSuite("test/node/engine/transactions/expiry-refr
     ...EVICTION,
   },
   "keep-gaps-over-kept-entries": {
-    file: "node/engine/flush/flusher.ts",
+    file: "node/engine/flush/job-writer.ts",
     edits: [["space.expiryGaps = undefined;", ";"]],
     ...EVICTION,
   },

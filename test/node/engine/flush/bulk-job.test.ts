@@ -151,7 +151,7 @@ test("the node stops if the database cannot be reopened after a failed job", asy
 
 test("jobs stay small while background work takes a step between them", async () => {
   const { engine, store } = await openDirty();
-  await engine.flusher.runStep(async () => {});
+  await engine.lock.runStep(async () => {});
   await engine.flusher.flushAll();
   expect(store.bulkCount, "needless bulk").toBe(0);
 });

@@ -1,4 +1,5 @@
-import { afterEach, expect, test } from "vitest";
+import { afterEach, expect, test, vi } from "vitest";
+import { nextTurn } from "../../../../node/base/clock.ts";
 import { OperatingError } from "../../../../node/base/errors.ts";
 import { MAX_WRITE_DELAY_MS, OVERRUN } from "../../../../node/base/time/write-delays.ts";
 import type { SlotSpace } from "../../../../node/engine/slot-space.ts";
@@ -161,9 +162,37 @@ test("a slot is never flushed beyond its commit index, even under memory pressur
   await Promise.all([flush, tick(2)]);
   expect(flushed()).toBe(1);
   await write("b");
-  await harness.engine.abandon();
-  await harness.engine.flusher.flushAll();
+  await harness.engine.close();
   expect(flushed()).toBe(1);
+});
+
+test("an explicit flush goes on after a background job has failed to write the changes that it waited for", async () => {
+  let commitIndex = 0;
+  const syncExecuted = vi.fn(async () => {}).mockRejectedValueOnce(new OperatingError("LogRefused", "no log"));
+  await open({ engine: { tickMs: 1 }, deps: { commitIndexOf: () => commitIndex, log: { syncExecuted } } });
+  await write("a");
+  const flush = harness.engine.flusher.flush(harness.space).then(() => flushed());
+  await nextTurn();
+  commitIndex = 1;
+  // The flusher's tick comes before the explicit flush polls again.
+  await harness.clock.advanceAsync(1);
+  await nextTurn();
+  expect(syncExecuted).toHaveBeenCalledOnce();
+  await harness.clock.advanceAsync(1);
+  expect(await flush).toBe(1);
+});
+
+test("an explicit flush goes on after FLUSHALL has replaced the changes that it was encoding", async () => {
+  await open();
+  await write("a");
+  const { store, engine, space } = harness;
+  const newBatch = store.newBatch.bind(store);
+  vi.spyOn(store, "newBatch").mockImplementationOnce(() => {
+    void harness.run((tx) => tx.flushAll());
+    return newBatch();
+  });
+  await engine.flusher.flush(space);
+  expect(flushed()).toBe(2);
 });
 
 test("an explicit flush stores all of a slot's writes without waiting for its followers", async () => {
@@ -266,14 +295,14 @@ test("on a full disk, unflushed writes stay readable, and are flushed once space
   expect(flushed()).toBe(1);
   await write("b", 1_000);
   await tick(2 * AGE_TICKS);
-  expect(harness.engine.flusher.isFull).toBe(true);
+  expect(harness.engine.recovery.isFull).toBe(true);
   expect([flushed(), harness.failures]).toEqual([1, []]);
   expect(await harness.run((tx) => readText(tx, "b"))).toBe("x".repeat(1_000));
   await expect(harness.engine.flusher.flushAll()).rejects.toMatchObject({ code: "StoreFull" });
   store.faults.capacityBytes = 10_000;
   hasRoom = true;
   await tick(4 * AGE_TICKS);
-  expect(harness.engine.flusher.isFull).toBe(false);
+  expect(harness.engine.recovery.isFull).toBe(false);
   expect(flushed()).toBe(2);
   expect(harness.engine.stats.dirtyBytes).toBe(0);
 });
@@ -286,15 +315,15 @@ test("after a failed batch that may have been stored, the database reopens only 
   store.faults.beforeWrite = () => Promise.reject(new OperatingError("StoreFull", "no room"));
   await write("a");
   await tick(AGE_TICKS);
-  expect(engine.flusher.isFull).toBe(true);
+  expect(engine.recovery.isFull).toBe(true);
   await engine.revert(space);
   store.faults.beforeWrite = async () => {};
   hasRoom = true;
   await tick(4 * AGE_TICKS);
-  expect([engine.flusher.isFull, space.appliedIndex]).toEqual([true, 0]);
+  expect([engine.recovery.isFull, space.appliedIndex]).toEqual([true, 0]);
   await write("a");
   await tick(4 * AGE_TICKS);
-  expect([engine.flusher.isFull, flushed(), engine.stats.dirtyBytes]).toEqual([false, 1, 0]);
+  expect([engine.recovery.isFull, flushed(), engine.stats.dirtyBytes]).toEqual([false, 1, 0]);
 });
 
 test("a slot's rollback waits until the database can be reopened, and then uses the stored state", async () => {
@@ -314,11 +343,11 @@ test("a slot's rollback waits until the database can be reopened, and then uses 
     if (space.appliedIndex === 0) await write("a");
   });
   await tick(2 * AGE_TICKS);
-  expect([engine.flusher.isFull, isBack]).toEqual([true, false]);
+  expect([engine.recovery.isFull, isBack]).toEqual([true, false]);
   store.faults.beforeOpen = async () => {};
   await tick(2 * AGE_TICKS);
   await replay;
-  expect([engine.flusher.isFull, space.appliedIndex, flushed()]).toEqual([false, 1, 1]);
+  expect([engine.recovery.isFull, space.appliedIndex, flushed()]).toEqual([false, 1, 1]);
 });
 
 test("a database write error other than a full disk is fatal", async () => {

@@ -46,7 +46,7 @@ test("a rollback undoes in-place page edits, both in the cache and in what is re
       for (const each of steps) {
         if (each === "freeze") {
           harness.clock.advance(1000);
-          await harness.engine.flusher.runAlone(async () => {});
+          await harness.engine.lock.runAlone(async () => {});
         } else if (typeof each === "string") {
           log.refuses = each === "refused flush";
           await harness.engine.flusher.flushAll();

@@ -25,7 +25,7 @@ async function draw(nodes: LinkedNodes, { node = 0, share = 1, stepMs = 0 } = {}
   const world = { clock, shards, engine, random: () => random.nextFloat() };
   let answer: AnswerOf<"sample"> = { kind: "sample", led: [], slots: [] };
   // Block flushes while sampling, because a flush between two reads would hide some records.
-  await engine.flusher.runAlone(async () => {
+  await engine.lock.runAlone(async () => {
     answer = await drawKeys(world, { kind: "sample", table: tableId(1), ...size }, new AbortController().signal);
   });
   expect(insightAnswerRequestSchema.shape.answer.safeParse(answer).error).toBeUndefined();

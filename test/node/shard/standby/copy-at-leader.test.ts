@@ -138,7 +138,7 @@ describe("a base copy installed on a leader", () => {
     const replica = node.replica(0);
     const copy = await fillCopy(replica, await makeSource());
     const release = Promise.withResolvers<void>();
-    const flushing = node.plane.engine.flusher.runAlone(() => release.promise);
+    const flushing = node.plane.engine.lock.runAlone(() => release.promise);
     const applying = copy.apply(STRINGS);
     while (replica.isServing) await nextTurn();
     replica.setFenced(true);

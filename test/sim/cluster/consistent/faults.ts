@@ -1,6 +1,6 @@
 /** The faults of ../faults.ts, adapted to a consistent table, and further faults that only a consistent table must survive. */
 
-import { FAULTS } from "../faults.ts";
+import { allowUncommitted, FAULTS } from "../faults.ts";
 import type { Machine } from "../machine.ts";
 import { snapshotVolume } from "../volume-snapshot.ts";
 import type { StallCause } from "../world.ts";
@@ -97,7 +97,9 @@ export const CONSISTENT_FAULTS = {
   },
   /** Runs SAVE on the node while it has uncommitted entries. */
   save: amidWrites((_, { node }) =>
-    node?.process.soon(() => void (node.takesClients && !node.isStopping && node.plane?.save())),
+    node?.process.soon(
+      () => void (node.takesClients && !node.isStopping && node.plane?.save().catch(allowUncommitted)),
+    ),
   ),
   lostDisk: (cluster, machine, durationMs) => {
     if (cluster.hasLostDisk) return;
