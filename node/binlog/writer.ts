@@ -38,6 +38,7 @@ import type { LogFile } from "./file-system.ts";
 import { FLAG_GROUPED, GROUP_LINK_BYTES, writeGroupLink } from "./group-link.ts";
 import type { LargeBodies } from "./large-bodies.ts";
 import {
+  DURABLE_BODY_BYTES,
   encodeDurable,
   encodePosition,
   encodeRaftState,
@@ -55,6 +56,10 @@ import type { StagedFile, Staging } from "./staging.ts";
 import type { LogSyncer } from "./syncer.ts";
 import type { Chunk, LogTail } from "./tail.ts";
 import { ZeroFill } from "./zero-fill.ts";
+
+const MAX_NOOP_BYTES = RECORD_HEADER_BYTES + ENTRY_HEADER_BYTES + GROUP_LINK_BYTES;
+/** A turn may begin with the "durable" record of an earlier sync, and a sync that ends meanwhile writes another. */
+const TURN_DURABLE_BYTES = 2 * (RECORD_HEADER_BYTES + DURABLE_BODY_BYTES);
 
 export interface WriterOptions {
   readonly directory: string;
@@ -217,6 +222,17 @@ export class LogWriter {
     const end = writeHeader(chunk.view, start, this.#header);
     if (link) chunk.buf[start + 1] = FLAG_GROUPED;
     this.#finish(log, chunk, link ? writeGroupLink(chunk.buf, end, link) : end);
+  }
+
+  /**
+   * Takes the disk space for `count` no-ops, so that a full disk does not fail a turn that has no other records.
+   * Does nothing once the turn has records, because these decide whether it can be written.
+   * @throws the file system's errors.
+   */
+  reserveNoops(count: number): void {
+    if (this.hasUnwritten) return;
+    this.#current.cutBack();
+    this.#zeros.reserve(TURN_DURABLE_BYTES + count * MAX_NOOP_BYTES);
   }
 
   /**

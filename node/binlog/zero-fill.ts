@@ -2,10 +2,11 @@
  * Keeps zeros ahead of the log while replies wait for small syncs (docs/formats/binlog.md, "Zeros ahead of the log").
  * A sync that makes a file longer must also commit the file system's journal, which triples its time on a cloud volume.
  * With zeros ahead, only the first sync after each step of zeros does that.
+ * A few zeros also reserve disk space for records that must not fail (`reserve`).
  *
  * Invariants
- * 1. Zeros never replace a record. They are written on another thread in append mode, so the kernel puts them at the file's end
- *    even if the log has overtaken them meanwhile.
+ * 1. Zeros never replace a record. A step is written on another thread in append mode, so the kernel puts it at the file's end
+ *    even if the log has overtaken it meanwhile.
  * 2. Only the newest segment has zeros. The writer starts no segment while `isWriting`, and calls `trim` first.
  */
 
@@ -40,7 +41,7 @@ export interface ZeroFillDeps {
 
 export class ZeroFill {
   readonly #deps: ZeroFillDeps;
-  /** The file's size after the last step, or 0 if the file has no zeros. */
+  /** The file's size after the last zeros were written, or 0 if the file has no zeros. */
   #endBytes = 0;
   #stepBytes = MIN_STEP_BYTES;
   /** The awaited syncs since the last decision, and the writer's `writtenBytes` at that time. */
@@ -73,6 +74,17 @@ export class ZeroFill {
     this.#writing = this.#append(Math.min(this.#stepBytes, restBytes));
   }
 
+  /** Makes sure that the file has `sizeBytes` of zeros after its last record. @throws the file system's errors. */
+  reserve(sizeBytes: number): void {
+    const { file, segment } = this.#deps.current;
+    if (this.#endBytes >= segment.sizeBytes + sizeBytes) return;
+    try {
+      file.write(Buffer.alloc(sizeBytes), { start: 0, end: sizeBytes }, segment.sizeBytes);
+    } finally {
+      this.#measure();
+    }
+  }
+
   /** Call this when the file has been truncated to its last record. */
   noteCut(): void {
     this.#endBytes = 0;
@@ -98,8 +110,12 @@ export class ZeroFill {
     await files
       .writeInBackground(current.segment.path, zeros.subarray(0, sizeBytes), { mode: "append" })
       .catch(() => undefined);
-    // If the size is unknown, assume that there are zeros to trim.
-    this.#endBytes = unlessDiskFails(() => current.file.sizeBytes()) ?? Number.POSITIVE_INFINITY;
+    this.#measure();
     this.#writing = undefined;
+  }
+
+  #measure(): void {
+    // If the size is unknown, assume that there are zeros to trim.
+    this.#endBytes = unlessDiskFails(() => this.#deps.current.file.sizeBytes()) ?? Number.POSITIVE_INFINITY;
   }
 }

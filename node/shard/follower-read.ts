@@ -44,6 +44,7 @@ export function readOnFollower(
   context.tx = data.tx;
   context.tx.database = argv.database;
   const mark = reply.begin();
+  const { expiredMs } = lookups;
   let outcome: FollowerOutcome;
   try {
     outcome = command.execute(context) === BLOCK ? "refused" : "done";
@@ -51,6 +52,8 @@ export function readOnFollower(
     // Refuse on any other error. The command then fails again on the leader, which reports the error.
     outcome = thrown === MISS ? { loaded: data.rollbackMiss() } : "refused";
   }
+  // No slot that this node leads needs a later time for a key that has expired on a follower (replica/leaderships.ts).
+  lookups.expiredMs = expiredMs;
   if (typeof outcome === "string") data.rollback();
   if (outcome !== "done") reply.rewind(mark);
   else if (command.countsLookups) node.countLookups(slot.keyspace);

@@ -193,6 +193,10 @@ export abstract class ShardState implements RunSlot {
     return this.isServing && this.node.deps.refuseForRoom() === undefined && this.logTime(Number.POSITIVE_INFINITY);
   }
 
+  lacksTime(leastMs: number): boolean {
+    return this.state.nowMs < leastMs && this.standby === undefined;
+  }
+
   /**
    * Logs the current time in a no-op, unless the last entry's time is at least `leastMs`. Returns false if it cannot append now.
    * Like a DEL, the no-op is allowed when disk space is low, because a reply may be waiting for it.

@@ -42,6 +42,7 @@ export class Shards implements Executors {
     this.scriptRuns = new HeldTables(node, (table) => this.leading(table));
     node.findSlot = (table, slot) => this.find(table, slot);
     node.requestEnd = () => this.requestEnd();
+    node.leaderships.reserveNoops = (count) => this.#reserveNoops(count);
   }
 
   /** The node's counts of keyspace hits and misses. */
@@ -272,7 +273,18 @@ export class Shards implements Executors {
       log.writer.forgetTurn();
       if (this.#listenerCount > 0) this.#notify(undone);
       leaderships.endTurn(false);
-      return `MISCONF Errors writing to the log: ${messageOf(thrown.cause ?? thrown)}`;
+      return misconfText(thrown.cause ?? thrown);
+    }
+  }
+
+  #reserveNoops(count: number): void {
+    try {
+      this.#node.log.writer.reserveNoops(count);
+    } catch (cause) {
+      const errorCode = codeOf(cause);
+      if (errorCode === undefined) throw cause;
+      this.onLogFailed(errorCode);
+      throw new OperatingError("CommandRefused", misconfText(cause), { cause });
     }
   }
 
@@ -281,4 +293,8 @@ export class Shards implements Executors {
       for (const listener of this.find(table, slot)?.writtenListeners ?? []) listener();
     }
   }
+}
+
+function misconfText(cause: unknown): string {
+  return `MISCONF Errors writing to the log: ${messageOf(cause)}`;
 }

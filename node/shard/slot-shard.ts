@@ -92,7 +92,9 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
         assert(command.isWrite, "only a command with the flag write changes data");
         node.log.writer.append(this.log, stamp, argv);
       }
+      node.leaderships.admitExpiries(this);
     } catch (thrown) {
+      if (thrown === MISS || thrown === LONG) node.leaderships.forgetExpiries();
       if (thrown === LONG) {
         this.#rollback(reply, mark);
         return "long";
@@ -107,7 +109,6 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     node.executedCount++;
     this.quota?.noteUse(command, argv);
     if (command.countsLookups) node.countLookups(this.keyspace);
-    node.leaderships.noteExpiries(this);
     const { sampler } = node;
     if (--sampler.countdown <= 0) sampler.sample(this, { command, argv });
     const movedBytes = hasChanges ? argv.end(argv.count - 1) - argv.start(0) : reply.length - mark;
@@ -250,8 +251,10 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     let outcome: Outcome;
     try {
       outcome = run.executeAll(what, reply);
+      node.leaderships.admitExpiries(this.table);
       run.commit();
     } catch (thrown) {
+      if (thrown === MISS || thrown === LONG || thrown === TOO_EARLY) node.leaderships.forgetExpiries();
       if (thrown === MISS) run.noteMiss();
       const loaded = run.rollback();
       reply.rewind(mark);

@@ -116,8 +116,13 @@ export abstract class SlotRun implements LongRun {
     if (!host.admits(this.command)) return "refused";
     this.#interruptionCount ??= host.interruptionCount;
     if (this.#interruptionCount !== host.interruptionCount) return host.refuseForNow();
+    const { leaderships } = this.node;
+    leaderships.noteExpiries();
     try {
-      return this.advance(reply);
+      const outcome = this.advance(reply);
+      // This refuses no write that has taken effect, because its entry is in the turn already.
+      leaderships.admitExpiries(host.log.table);
+      return outcome;
     } catch (thrown) {
       return host.refuseFault(thrown);
     }

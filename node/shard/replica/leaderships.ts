@@ -5,6 +5,7 @@
  *
  * Invariant: if a command finds a key expired, its reply waits until the log has an entry whose time is past the expiry.
  * Otherwise a new leader whose clock is behind would revive the key.
+ * If the disk has no room for that entry, the command is refused before it has a reply, so that the turn's other commands succeed.
  */
 
 import type { GroupLink } from "../../binlog/group-link.ts";
@@ -54,9 +55,12 @@ export interface Leadership {
 }
 
 interface TimedSlot {
+  readonly table: TableId;
   readonly leadership: Leadership | undefined;
   /** Whether the slot is in the list of those that were used in this turn. Only `Leaderships` changes it. */
   isUsed: boolean;
+  /** Whether `logTime(leastMs)` would have to append a no-op. */
+  lacksTime(leastMs: number): boolean;
   /** Appends a no-op, unless the time of the slot's last entry is at least `leastMs`. Returns false if it cannot append now. */
   logTime(leastMs: number): boolean;
 }
@@ -74,6 +78,8 @@ export class Leaderships {
   readonly unsettled = new Set<Leadership>();
   /** Wakes the calls that are waiting for a slot to serve again. */
   readonly notifyServing: () => void;
+  /** Takes the disk space for that many no-ops in this turn, or throws `CommandRefused`. `Shards` sets this function. */
+  reserveNoops: (count: number) => void = () => undefined;
   /** How many slots this node leads in each synchronous table. */
   readonly #syncSlotCounts = new Map<TableId, number>();
   readonly #used: TimedSlot[] = [];
@@ -129,16 +135,44 @@ export class Leaderships {
 
   /**
    * Records which slots need a later time, if a lookup has found a key expired since the last call.
-   * Lookups do not record their slot. So without `only`, this covers every slot that was used since `logExpiries`.
+   * Lookups do not record their slot, so this covers every slot that was used since `logExpiries`.
    */
-  noteExpiries(only?: TimedSlot): void {
-    const { expiredMs } = lookups;
+  noteExpiries(): void {
+    const expiredMs = this.#takeExpiredMs();
+    if (expiredMs !== 0) this.#noteDue(this.#used, expiredMs);
+  }
+
+  /**
+   * Like `noteExpiries`, for the one command that has run since the last call, on a slot or on any slots of a table.
+   * @throws `CommandRefused` if the log has no room for the later time. The command's reply must then be discarded.
+   */
+  admitExpiries(reach: TimedSlot | TableId): void {
+    const expiredMs = this.#takeExpiredMs();
     if (expiredMs === 0) return;
-    lookups.expiredMs = 0;
-    this.exposureCount++;
-    for (const slot of only === undefined ? this.#used : [only]) {
-      if (slot.leadership !== undefined) this.#dueMs.set(slot, Math.max(expiredMs, this.#dueMs.get(slot) ?? 0));
+    const slots = typeof reach === "object" ? [reach] : this.#used.filter(({ table }) => table === reach);
+    if (slots.some((slot) => slot.leadership !== undefined && slot.lacksTime(expiredMs)))
+      this.reserveNoops(this.#dueMs.size + slots.length);
+    this.#noteDue(slots, expiredMs);
+  }
+
+  /**
+   * Like `admitExpiries`, for a run that has held its table over many turns.
+   * No other command has run there meanwhile, so only this run's reply needs the table's later times.
+   */
+  admitHeldExpiries(table: TableId): void {
+    this.noteExpiries();
+    const due = [...this.#dueMs].filter(([slot]) => slot.table === table);
+    try {
+      if (due.some(([slot, dueMs]) => slot.lacksTime(dueMs))) this.reserveNoops(this.#dueMs.size);
+    } catch (refusal) {
+      for (const [slot] of due) this.#dueMs.delete(slot);
+      throw refusal;
     }
+  }
+
+  /** Forgets the expired keys that a command has found since the last call, because it will run again from its start. */
+  forgetExpiries(): void {
+    lookups.expiredMs = 0;
   }
 
   /**
@@ -151,5 +185,19 @@ export class Leaderships {
       if (!slot.leadership?.isOpen || slot.logTime(dueMs)) this.#dueMs.delete(slot);
     }
     for (let slot = this.#used.pop(); slot !== undefined; slot = this.#used.pop()) slot.isUsed = false;
+  }
+
+  #takeExpiredMs(): number {
+    const { expiredMs } = lookups;
+    if (expiredMs === 0) return 0;
+    lookups.expiredMs = 0;
+    this.exposureCount++;
+    return expiredMs;
+  }
+
+  #noteDue(slots: readonly TimedSlot[], expiredMs: number): void {
+    for (const slot of slots) {
+      if (slot.leadership !== undefined) this.#dueMs.set(slot, Math.max(expiredMs, this.#dueMs.get(slot) ?? 0));
+    }
   }
 }

@@ -45,6 +45,7 @@ export class HeldTables implements ScriptRuns {
     const isIntact = () => this.#versionOf(table) === version;
     const commit = () => {
       assert(isIntact(), "a lasting run is committed on the data that it began with");
+      node.leaderships.admitHeldExpiries(table);
       run.commit();
     };
     node.heldTables.add(table);

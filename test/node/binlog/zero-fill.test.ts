@@ -195,3 +195,22 @@ test("after a power cut that keeps any sectors of the overwritten zeros, the log
   );
   expect(cutsOverZeros).toBeGreaterThan(0);
 });
+
+test("reserved no-ops are written although the disk has filled up, and their spare zeros go with the segment", () => {
+  const machine = new TestLog();
+  const log = machine.open({ segmentBytes: 2000 });
+  const slots = [0, 1].map((slot) => appendSet(log, slot, "v"));
+  log.writer.endTurn();
+  log.writer.reserveNoops(2);
+  machine.files.freeBytes = 0;
+  expect(() => log.writer.reserveNoops(3)).toThrow("ENOSPC");
+  log.syncer.syncNow();
+  for (const slot of slots) log.writer.appendNoop(slot, { nowMs: 1, seed: 0, level: 1 });
+  log.writer.endTurn();
+  machine.files.freeBytes = Number.POSITIVE_INFINITY;
+  log.writer.reserveNoops(100);
+  appendSet(log, 0, "x".repeat(2000));
+  log.writer.endTurn();
+  expect(countZeros(machine, log)).toEqual([0, 0]);
+  expect(machine.open().recovered.entryCount).toBe(5);
+});

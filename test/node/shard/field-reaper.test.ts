@@ -202,13 +202,13 @@ describe.each([
       lookups.expiredMs = 0;
       // The leaderships take the time as soon as the command has run.
       const taken: number[] = [];
-      const { noteExpiries } = Leaderships.prototype;
-      const spy = vi.spyOn(Leaderships.prototype, "noteExpiries").mockImplementation(function (
+      const { admitExpiries } = Leaderships.prototype;
+      const spy = vi.spyOn(Leaderships.prototype, "admitExpiries").mockImplementation(function (
         this: Leaderships,
-        only,
+        reach,
       ) {
         taken.push(lookups.expiredMs);
-        noteExpiries.call(this, only);
+        admitExpiries.call(this, reach);
       });
       await run(node, line).finally(() => spy.mockRestore());
       expect(Math.max(...taken)).toBe(atMs);

@@ -266,7 +266,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "omit-expiry-noop": {
     file: "node/shard/replica/leaderships.ts",
-    edits: [["if (expiredMs === 0) return;", "return;"]],
+    edits: [["if (expiredMs === 0) return 0;", "return 0;"]],
     foundBy: /^revived key/,
     story: "consistent/expiry",
   },

@@ -1,6 +1,7 @@
 /** Tests what waits for the confirmation of a synchronous table's writes, as clients see it. */
 
 import { describe, expect, it } from "vitest";
+import { Argv } from "../../../../node/base/argv.ts";
 import { present } from "../../../../node/base/assert.ts";
 import {
   NO_REPLICAS,
@@ -8,16 +9,20 @@ import {
   UNCOMMITTED_WRITE,
   UNREPLICATED_WRITE,
 } from "../../../../node/calls/replies/refusals.ts";
+import { commandNamed } from "../../../../node/commands/registry.ts";
 import { listLogEnds } from "../../../../node/member/insight/log-ends.ts";
 import { tableId } from "../../../../node/meta/ids.ts";
 import { failoverWaitMsOf } from "../../../../node/meta/lease-rules.ts";
 import { ArchiveSource } from "../../../../node/replication/archive-source.ts";
 import type { Channel } from "../../../../node/replication/channel.ts";
+import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import type { ArchiveEntries } from "../../../../node/wire/replication/archive.ts";
 import type { LogPosition } from "../../../../node/wire/replication/binlog-sync.ts";
 import { TERM_LEAP } from "../../../../operator/manager/consensus/core/majorities.ts";
-import { command } from "../../../support/clients/resp-client.ts";
+import { type Command, command } from "../../../support/clients/resp-client.ts";
+import { testMemory } from "../../../support/limits/test-memory.ts";
 import { markedReplicas, SyncNodes } from "../../../support/nodes/sync-nodes.ts";
+import { ONE_SLOT } from "../../../support/storage/test-log.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
 const STALL_MS = failoverWaitMsOf(undefined) + 500;
@@ -356,6 +361,52 @@ it("a read that finds its key expired waits for an entry with a later time", asy
   expect(client.received).toBe("");
   cluster.releaseAcks();
   await client.expect("$-1\r\n");
+});
+
+describe("on a full disk, only the read that finds a key expired fails", () => {
+  const FIELDS = Array.from({ length: 5000 }, (_, i) => [`f${i}`, "x".repeat(100)]).flat();
+  const REFUSED = { error: expect.stringMatching(/^MISCONF .*ENOSPC/) };
+
+  /** Returns a cluster whose leader's disk is full. The key `b` and a field of the large hash `d` have just expired. */
+  async function openFull(): Promise<SyncNodes> {
+    const cluster = await SyncNodes.open();
+    cluster.leader.plane.setActiveExpiry(false);
+    const writes = [["HSET", "d", ...FIELDS], "SET c 1", "HPEXPIRE d 2000 FIELDS 1 f1", "SET b 1 PX 2000"];
+    for (const write of writes) await cluster.finish(cluster.client().askAll([write]));
+    await cluster.pass(2100);
+    cluster.leader.files.freeBytes = 0;
+    return cluster;
+  }
+
+  it("in a pipeline, and until the log has room for a later time", async () => {
+    const cluster = await openFull();
+    const { leader } = cluster;
+    const reads = ["GET b", "MGET c b", ["EVAL", "return redis.call('get', KEYS[1])", 1, "b"], "HGETALL d"];
+    const ask = (read: Command) => cluster.finish(cluster.client().pipeline("GET c", read, "GET c"));
+    const { entryCount } = leader;
+    // A repeated read must fail too. The log has no later time, so a new leader with a slower clock would still have the key.
+    for (const read of [...reads, ...reads]) expect(await ask(read), String(read)).toEqual(["1", REFUSED, "1"]);
+    expect([leader.plane.executors.failedTurnCount, leader.entryCount]).toEqual([0, entryCount]);
+    leader.files.freeBytes = Number.POSITIVE_INFINITY;
+    expect(await ask("GET b")).toEqual(["1", null, "1"]);
+    expect(leader.entryCount).toBe(entryCount + 1);
+    expect(cluster.nodes.complaints.splice(0)).toMatchObject([{ fields: { errorCode: "ENOSPC" } }]);
+  });
+
+  it("if it holds its table, as a long script does", async () => {
+    const cluster = await openFull();
+    const { executors } = cluster.leader.plane;
+    const steps = [{ command: commandNamed("get"), argv: Argv.of("GET", "b") }];
+    const reply = new ReplyWriter(testMemory);
+    const hold = executors.scriptRuns.hold({ table: tableId(1), slot: 0 }, ONE_SLOT);
+    hold.run.executeStep(steps, 0, reply);
+    executors.endTurn();
+    const shard = present(executors.find(tableId(1), 0), "the key's slot");
+    hold.commitIn(Buffer.alloc(0), () => shard.executeAll({ steps, table: ONE_SLOT }, reply));
+    hold.release();
+    expect([shard.refusal, executors.endTurn()]).toMatchObject([REFUSED, undefined]);
+    expect(cluster.nodes.complaints.splice(0)).toMatchObject([{ fields: { errorCode: "ENOSPC" } }]);
+  });
 });
 
 it("a new leader shows nothing before the first entry of its term is confirmed in every slot", async () => {
