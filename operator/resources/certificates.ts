@@ -18,6 +18,7 @@ import {
   nameOf,
   PREVIOUS_UNTIL,
   type Role,
+  retainedLabelsOf,
   secretNames,
 } from "./child-names.ts";
 import {
@@ -103,7 +104,7 @@ export function caSecret(
   { texts, previousUntilMs }: { readonly texts: SecretTexts; readonly previousUntilMs?: number | undefined },
 ): PlannedChild {
   const annotations = previousUntilMs === undefined ? {} : { [PREVIOUS_UNTIL]: formatTime(previousUntilMs) };
-  const metadata = childMetadata(place, secretName, labelsOf(place.name));
+  const metadata = childMetadata(place, secretName, retention ? retainedLabelsOf(place.name) : labelsOf(place.name));
   const object = { metadata: { ...metadata, annotations }, type: "Opaque", data: encoded(texts) };
   return { resource: SECRETS, object, ...(retention && { retention }) };
 }

@@ -32,6 +32,7 @@ export const PORTS = {
 
 export const CLUSTER_LABEL = "pika.io/cluster";
 export const COMPONENT_LABEL = "app.kubernetes.io/component";
+export const INSTANCE_LABEL = "app.kubernetes.io/instance";
 export const ZONE_LABEL = "pika.io/zone";
 /** Labels a node's pod that restarts as part of a batch. The nodes' PodDisruptionBudget excludes such pods. */
 export const RESTARTING_LABEL = "pika.io/restarting";
@@ -158,12 +159,21 @@ export const NODE_POOL = { "pika.io/pool": "default" };
 export function labelsOf(cluster: string, role?: Component): Readonly<Record<string, string>> {
   return {
     "app.kubernetes.io/name": "pika",
-    "app.kubernetes.io/instance": cluster,
+    [INSTANCE_LABEL]: cluster,
     "app.kubernetes.io/managed-by": "pika-operator",
     [CLUSTER_LABEL]: cluster,
     ...(role === undefined ? {} : { [COMPONENT_LABEL]: role }),
     ...(role === "node" ? NODE_POOL : {}),
   };
+}
+
+/**
+ * The labels of a Secret that can outlive its cluster, and so has no owner. It lacks `INSTANCE_LABEL`, as claims do.
+ * An Argo CD application that tracks by label and is named like the cluster would otherwise prune it.
+ */
+export function retainedLabelsOf(cluster: string): Readonly<Record<string, string>> {
+  const { [INSTANCE_LABEL]: _instance, ...labels } = labelsOf(cluster);
+  return labels;
 }
 
 /**

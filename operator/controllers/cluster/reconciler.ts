@@ -43,8 +43,8 @@ import { observeAndPlan } from "./steps/observe-and-plan.ts";
 import { pruneChildren, pruneClientCertificate } from "./steps/prune-children.ts";
 import { replaceVolumes } from "./steps/replace-volumes.ts";
 import { checkRestart, limitBatch, restartPods, retryStatefulSets, unlabelPods } from "./steps/restarts.ts";
+import { removeInstanceLabels, updatePasswordSecrets } from "./steps/retained-secrets.ts";
 import { suspendOldVersion } from "./steps/suspend-old-version.ts";
-import { updatePasswordSecrets } from "./steps/update-passwords.ts";
 import { updateRevisions } from "./steps/update-revisions.ts";
 import { writeClusterStatus } from "./steps/write-status.ts";
 
@@ -55,6 +55,8 @@ import { writeClusterStatus } from "./steps/write-status.ts";
 const STEPS: Step<ClusterContext>[] = [
   // Release the volumes first: any later step can block, and the user may delete the PikaCluster next.
   when(isLeading, [deferErrors([releaseVolumes])]),
+  // This precedes the observation, because the write of the clients' CA is conditional on its observed version.
+  when(isLeading, [deferErrors([removeInstanceLabels])]),
   observeAndPlan,
   when(isLeading, [deferErrors([updatePasswordSecrets])]),
   when(isBlocked, [stop]),

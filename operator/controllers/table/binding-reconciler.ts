@@ -4,6 +4,7 @@
  * - A Secret that was orphaned by an earlier PikaTable of the same table is adopted.
  * - A Secret with another owner is never touched.
  * - An unchanged Secret is not written.
+ * - While a login's password is unknown, its Secret is not created. An existing one keeps its password, and the rest stays current.
  */
 
 import { OPTIONAL_KEYS } from "../../api/v1alpha1/table/binding.ts";
@@ -14,10 +15,17 @@ import { SECRETS, type Secret } from "../../kube/secret-reader.ts";
 import type { OperatorRuntime } from "../../runtime/operator-runtime.ts";
 import { BY_CLUSTER } from "../caches.ts";
 import { CONFLICT_RETRY_MS, refusalOf } from "../child-applier.ts";
-import { inheritedByCluster } from "../cluster/core/password-metadata.ts";
+import { inheritedByCluster } from "../cluster/core/retained-metadata.ts";
 import { type Blocker, retry } from "../core/task.ts";
 import { textsOf } from "../tls/certificate-reader.ts";
-import { type Binding, isOrphanOf, listBindings, planBinding, servedCertificateOf } from "./core/plan-binding.ts";
+import {
+  type Binding,
+  isOrphanOf,
+  listBindings,
+  planBinding,
+  servedCertificateOf,
+  withKeptPassword,
+} from "./core/plan-binding.ts";
 import type { TablePlan } from "./core/plan-table.ts";
 import type { TableObservation } from "./core/table-observation.ts";
 import { type TableChildDeps, tableChildCall } from "./table-children.ts";
@@ -85,7 +93,7 @@ class BindingReconciler {
     }
     for (const binding of bindings) {
       const { fault, field, passwords } = binding;
-      blockers.push(fault ?? (passwords && (await attempt(field, () => this.#write(binding)))));
+      blockers.push(fault ?? (await attempt(field, () => (passwords ? this.#write(binding) : this.#refresh(binding)))));
     }
     return blockers.find((blocker) => blocker !== undefined);
   }
@@ -108,7 +116,16 @@ class BindingReconciler {
     this.names.delete(name);
   }
 
-  async #write(binding: Binding): Promise<Blocker | undefined> {
+  /** Updates an existing Secret around the password that it has, so that applications still get a new CA. */
+  async #refresh(binding: Binding): Promise<Blocker | undefined> {
+    const secret = this.names.has(binding.name) ? await this.#read(binding.name) : undefined;
+    if (!secret || controllerUidOf(secret) !== this.#call.owner.uid) return undefined;
+    const kept = withKeptPassword(binding, textsOf(secret));
+    return kept && (await this.#write(kept, secret.metadata.resourceVersion));
+  }
+
+  /** @param resourceVersion if set, the Secret is written only if it still has this version. */
+  async #write(binding: Binding, resourceVersion?: string): Promise<Blocker | undefined> {
     const { name, field, isSpreading } = binding;
     const served = await readServedCa(this.#observation, this.#deps);
     if (!("ca" in served)) return served;
@@ -117,7 +134,7 @@ class BindingReconciler {
     const facts = { ca: served.ca, before: before && textsOf(before) };
     const { object } = planBinding(this.#observation, binding, facts);
     const inherited = inheritedByCluster(this.#observation.cluster);
-    const result = await this.#runtime.children.apply(object, { ...this.#call, inherited });
+    const result = await this.#runtime.children.apply(object, { ...this.#call, inherited, resourceVersion });
     if (result.kind === "FieldConflict") {
       this.names.delete(name);
       return retry("FieldConflict", `${field}: ${result.message}`, CONFLICT_RETRY_MS);

@@ -7,11 +7,11 @@ import { generatedPasswordRef } from "../../api/v1alpha1/table/password-ref.ts";
 import { isOtherUid, statusOf } from "../../kube/api-error.ts";
 import { withInherited } from "../../kube/core/inherited-keys.ts";
 import { SECRETS, type Secret } from "../../kube/secret-reader.ts";
-import { CLUSTER_ID, GENERATED_FOR, labelsOf } from "../../resources/child-names.ts";
+import { CLUSTER_ID, GENERATED_FOR, retainedLabelsOf } from "../../resources/child-names.ts";
 import { PASSWORD_SIZE_BYTES } from "../../resources/configuration.ts";
 import { storeOf } from "../caches.ts";
 import { refusalOf } from "../child-applier.ts";
-import { inheritedByCluster, planPasswordMetadata } from "../cluster/core/password-metadata.ts";
+import { inheritedByCluster, planPasswordMetadata } from "../cluster/core/retained-metadata.ts";
 import { type Blocker, retry } from "../core/task.ts";
 import { mayUseGenerated, needsNewPassword, planPassword, wasInUse } from "./core/plan-password.ts";
 import { type TableObservation, tableNameOf } from "./core/table-observation.ts";
@@ -87,7 +87,7 @@ async function writeSecret(
     [GENERATED_FOR]: live.metadata.uid ?? "",
     [CLUSTER_ID]: cluster.status?.clusterID ?? "",
   };
-  const own = { ...scope, labels: labelsOf(spec.clusterRef.name), annotations };
+  const own = { ...scope, labels: retainedLabelsOf(spec.clusterRef.name), annotations };
   const empty = { apiVersion: "v1", kind: "Secret", metadata: withInherited(own, inheritedByCluster(cluster)) };
   const options = { fieldManager: FIELD_MANAGER, isForced: false, signal };
   const before = secret ?? (await runtime.client.apply<Secret>(SECRETS, empty, options));

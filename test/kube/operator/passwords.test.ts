@@ -17,6 +17,15 @@ import { untilRest } from "../ground/rest.ts";
 
 const API = "pika.io/v1alpha1";
 const GENERATED = "demo.orders.password";
+const INSTANCE = "app.kubernetes.io/instance";
+const KINDS = [
+  ...["secrets", "configmaps", "services", "serviceaccounts", "pods", "persistentvolumeclaims"].map(
+    (plural) => ["v1", plural] as const,
+  ),
+  ["apps/v1", "statefulsets"],
+  ["policy/v1", "poddisruptionbudgets"],
+  ["networking.k8s.io/v1", "networkpolicies"],
+] as const;
 const POLL = { timeout: 60_000 };
 
 const orders = (name: string, spec: object = {}) => pikaTable(name, { tableName: "orders", slots: 1, ...spec });
@@ -89,6 +98,36 @@ describe.runIf(hasControlPlane() && hasHelm())("a table's password", { timeout: 
     await expect.poll(owners, POLL).toBe(1);
     await place.edit("pikaclusters", "demo", { spec: { deletionPolicy: "Retain" } });
     await expect.poll(owners, POLL).toBe(0);
+    await untilRest(operator);
+  });
+
+  test("is out of the reach of Argo CD's pruning, and its loss does not freeze the connection Secret's CA", async () => {
+    const place = await ground.place();
+    const operator = await place.operator({ credentials: (await OperatorAccount.create(place)).credentials });
+    const { secret, password } = inspect(place);
+    const labels = { [INSTANCE]: "demo" };
+    await place.apply([pikaCluster("demo", { ...SMALL, inheritedMetadata: { labels } }), orders("orders")]);
+    await place.ready("pikatables", "orders");
+    const listPrunable = async () => {
+      const lists = await Promise.all(KINDS.map(([version, plural]) => place.list(version, plural)));
+      const labelled = lists.flat().filter(({ metadata }) => metadata.labels?.[INSTANCE] === "demo");
+      return labelled.filter(({ metadata }) => !metadata.ownerReferences?.length).map(({ metadata }) => metadata.name);
+    };
+    expect(await listPrunable()).toEqual([]);
+    // As 0.8.0 has left them.
+    for (const name of [GENERATED, "demo.tls-ca"])
+      await place.api.patch(place.path("v1", "secrets", name), { metadata: { labels } });
+    await expect.poll(listPrunable, POLL).toEqual([]);
+
+    const kept = await password(GENERATED);
+    const caOf = async (name: string) => (await secret(name))?.data?.["ca.crt"];
+    const oldCa = await caOf("orders-connection");
+    await place.api.delete(place.path("v1", "secrets", GENERATED));
+    await place.until("pikatables", "orders", { type: "PasswordUnknown", status: "True" });
+    await place.api.delete(place.path("v1", "secrets", "demo.tls-ca"));
+    await expect.poll(() => caOf("demo-tls-clients"), POLL).not.toBe(oldCa);
+    await expect.poll(() => caOf("orders-connection"), POLL).toBe(await caOf("demo-tls-clients"));
+    expect(await password("orders-connection")).toBe(kept);
     await untilRest(operator);
   });
 

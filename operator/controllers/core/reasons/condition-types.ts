@@ -455,7 +455,7 @@ const ROWS = {
   PasswordUnknown: {
     on: "PikaTable",
     meaning:
-      "Present while the table keeps a password that no Secret is known to have. Its connection Secret is left as it is. It does not affect `Ready`.",
+      "Present while the table keeps a password that no Secret is known to have. An existing connection Secret keeps its password, and none is created. It does not affect `Ready`.",
     reasons: {
       PasswordUnknown:
         "`passwordSecretRef` was removed, the table was adopted without it, or its generated Secret was deleted.",

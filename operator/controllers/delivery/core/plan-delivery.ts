@@ -6,9 +6,9 @@
 
 import { PASSWORD_OF, passwordOwnerOf } from "../../../api/v1alpha1/table/delivery.ts";
 import type { Why } from "../../core/conditions.ts";
-import { entriesOf, guardOf, type Login } from "../../table/core/plan-binding.ts";
+import { entriesOf, guardOf, type Login, withKeptPassword } from "../../table/core/plan-binding.ts";
 import { type TableObservation, tableNameOf } from "../../table/core/table-observation.ts";
-import { planEmptying, planFilling, type SecretChanges, type TeamSecret } from "./team-secret.ts";
+import { planEmptying, planFilling, readDelivered, type SecretChanges, type TeamSecret } from "./team-secret.ts";
 
 export interface DeliveryFacts {
   readonly secret: TeamSecret;
@@ -28,14 +28,17 @@ export function planDelivery(
   login: Login,
   { secret, source, ca }: DeliveryFacts,
 ): DeliveryPlan {
+  const fill = (one: Login) => planFilling(secret, source, entriesOf(observation, one, { ca, before: secret.texts }));
   if (!login.passwords) {
+    // A filled Secret keeps its password, but still needs a new CA.
+    const kept = withKeptPassword(login, readDelivered(secret, source));
     const message = "the cluster does not have this password from this PikaTable yet; the other conditions say why";
-    return { changes: {}, fault: { reason: "Pending", message } };
+    return { changes: kept ? fill(kept).changes : {}, fault: { reason: "Pending", message } };
   }
   const refusal = findPasswordRefusal(observation, login);
   if (refusal)
     return { changes: planEmptying(secret, source), fault: { reason: "PasswordNotShared", message: refusal } };
-  const { changes, taken } = planFilling(secret, source, entriesOf(observation, login, { ca, before: secret.texts }));
+  const { changes, taken } = fill(login);
   if (taken.length === 0) return { changes };
   const message = `the Secret has keys that the operator did not write: remove ${taken.join(", ")}`;
   return { changes, fault: { reason: "FieldConflict", message } };

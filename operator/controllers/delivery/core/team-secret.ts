@@ -31,6 +31,13 @@ export function isFilledFrom(secret: TeamSecret | undefined, source: string): bo
   return secret !== undefined && receiptOf(secret)?.from === source;
 }
 
+/** Returns the entries that the operator has written for the login `source`, without the team's own keys. */
+export function readDelivered(secret: TeamSecret, source: string): SecretTexts {
+  const receipt = receiptOf(secret);
+  const keys = receipt?.from === source ? receipt.keys : [];
+  return Object.fromEntries(Object.entries(secret.texts).filter(([key]) => keys.includes(key)));
+}
+
 /**
  * Says what the team still has to do to ask for the login `source`.
  * Whoever edits a PikaTable can list any Secret of any namespace, so the fault must not even show whether the Secret exists.

@@ -187,3 +187,11 @@ function choosePassword({ login, passwords = [], isSpreading }: Login, before: S
   if (!isSpreading || previous === undefined) return current;
   return before?.username === login && before.password === previous ? previous : current;
 }
+
+/**
+ * Returns `login` with the password that its Secret already has, for when the operator knows no password of that login.
+ * Returns undefined if the Secret has no password, or that of another login.
+ */
+export function withKeptPassword<L extends Login>(login: L, { username, password }: SecretTexts): L | undefined {
+  return username === login.login && password !== undefined ? { ...login, passwords: [password] } : undefined;
+}

@@ -55,7 +55,7 @@ export function reportUnknownPassword(observation: TableObservation, { users, kn
     return keepConditions(live.status, (type) => type === PASSWORD_UNKNOWN);
   if (!users || !isPasswordUnknown(observation, known)) return { conditions: [] };
   const message = [
-    "the table keeps its stored password, but the operator knows no Secret with it, so it does not write the table's connection Secret",
+    "the table keeps its stored password, but the operator knows no Secret with it, so it cannot put it into a connection Secret",
     "Set spec.passwordSecretRef to a Secret with that password or a new one. Only spec.access: Open removes the password",
     ...(generatedFault ? [`The table's generated Secret cannot be checked: ${generatedFault.blocker.message}`] : []),
   ].join(". ");

@@ -108,3 +108,14 @@ test("a Secret keeps its password until the cluster has the new one on every nod
     deliver({ texts, login: { passwords, isSpreading } }).texts.password;
   expect([rotate(["q", "p"], true), rotate(["q", "p"], false), rotate(["q"], true)]).toEqual(["p", "q", "q"]);
 });
+
+test("while the password is unknown, a filled Secret gets a new CA, and no other Secret gets anything", () => {
+  const unknown = { ca: "new", login: { passwords: undefined } };
+  const { texts } = deliver({ ca: "old" });
+  expect(deliver({ ...unknown, texts }).changes).toEqual({ "ca.crt": "new", certificates: "new" });
+  expect(deliver({ ...unknown, texts: deliver().texts }).texts).toEqual(deliver({ ca: "new" }).texts);
+  const withOwnPassword = deliver({ texts: { password: "theirs" } }).texts;
+  const ofOtherCluster = deliver({ source: "team/other/orders" }).texts;
+  for (const other of [{}, withOwnPassword, ofOtherCluster])
+    expect(deliver({ ...unknown, texts: other }).changes).toEqual({});
+});
