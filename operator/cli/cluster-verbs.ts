@@ -13,7 +13,7 @@ import { addPromote } from "./standby/promote-verb.ts";
 import { CHECK_CODES, CHECK_HELP, type CheckCode } from "./status/check.ts";
 import { formatFinding } from "./status/findings-text.ts";
 import { runStatus } from "./status/status.ts";
-import { runAcceptLoss } from "./steps/accept-loss.ts";
+import { runAcceptArchiveLoss, runAcceptLoss } from "./steps/accept-loss.ts";
 import type { StepDeps } from "./steps/at-epoch.ts";
 import { runFailover, runHandOver } from "./steps/leader-steps.ts";
 import { runCancel, runMove, runRebalance } from "./steps/move-steps.ts";
@@ -206,7 +206,10 @@ function addRetire(add: AddVerb, deps: ClusterVerbDeps): void {
   );
   command
     .argument("<node>", "name or id")
-    .option("--force", "remove a permanently lost node; all of its slots must be in sync on other nodes")
+    .option(
+      "--force",
+      "remove a permanently lost node; all of its slots must be in sync on other nodes, unless the status says VolumeMissing",
+    )
     .action(async (node: string, flags: { force?: boolean }) =>
       runRetire(await connect(), { node, isForced: flags.force ?? false }, deps),
     );
@@ -218,7 +221,17 @@ function addAcceptLoss(add: AddVerb, deps: ClusterVerbDeps): void {
     "recover",
     "recreate a table's lost slots as empty slots, and replace the majorities that no node can bring back",
   );
-  command.argument("<table>").action(async (table: string) => runAcceptLoss(await connect(), table, deps.output));
+  command
+    .argument("[table]")
+    .option("--archive", "instead accept that the archive has lost its earlier history; changes no table")
+    .action(async (table: string | undefined, flags: { archive?: true }) => {
+      if ((table === undefined) === (flags.archive === undefined))
+        command.error("error: give either a table or --archive");
+      const source = await connect();
+      await (table === undefined
+        ? runAcceptArchiveLoss(source, deps.output)
+        : runAcceptLoss(source, table, deps.output));
+    });
 }
 
 function parseSlotNumber(text: string): number {

@@ -89,6 +89,14 @@ const ROWS = {
   },
 
   // The following reasons are about failing nodes or commands.
+  VolumeMissing: {
+    severity: "error",
+    about: "node",
+    condition: "Ready",
+    manual: "operations/gitops.md#a-volume-was-left-out",
+    meaning:
+      "A node of an adopted cluster started empty. It is refused until it has its volume, or that is declared lost.",
+  },
   NodeDown: {
     severity: "error",
     about: "node",

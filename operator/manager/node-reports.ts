@@ -14,6 +14,7 @@ import { SLOW_LATENCY_MS } from "../../node/meta/reports/disk-latency.ts";
 import { type PeerDisks, summarizePeerDisks } from "../../node/meta/reports/disk-speed.ts";
 import { type ApiReply, answer, fault } from "./api/api-reply.ts";
 import type { ConsensusReconciler } from "./consensus/reconciler.ts";
+import { noteFoundVolume, noteMissingVolume } from "./core/adopted-nodes.ts";
 import { type ClusterState, memberIds, type Observations } from "./core/cluster-state.ts";
 import { describeMachine } from "./core/locations.ts";
 import {
@@ -101,7 +102,11 @@ export class NodeReports {
     let verdict: RegistrationVerdict = judgeRegistration(this.#deps.loaded(), request, (node) =>
       liveness.mayBeAlive(node),
     );
-    if (verdict.kind === "refused") return fault(verdict.code, verdict.message);
+    if (verdict.kind === "refused") {
+      const { code, message, missing } = verdict;
+      if (missing !== undefined) await this.#parts.change((state) => noteMissingVolume(state, missing));
+      return fault(code, message);
+    }
     if (verdict.kind === "accepted") {
       const isNewStart = this.#deps.loaded().nodes.get(request.nodeId)?.startId !== request.startId;
       await found.raiseCounters(request);
@@ -159,6 +164,7 @@ export class NodeReports {
     const hasWarmed = isMember && leadership.warmings.orders.hasDone(request.nodeId);
     if (hasWarmed || ((hasCopied || hasUpdate) && this.#deps.isPlanningCheap())) void this.#deps.requestPlan();
     if (isMember) this.#replaceUsedTerms(request);
+    if (isMember && record.volume) this.#store("a node's return", (now) => noteFoundVolume(now, request.nodeId));
     if (isMember && request.isReady) this.#noteServed(request, nowMs);
     if (isMember && (request.peers.some(isUnresponsive) || request.promises?.length)) leadership.scheduleCheck();
     const { isAlive } = this.#parts.observed;
@@ -188,15 +194,16 @@ export class NodeReports {
     return summarizePeerDisks(peers.flatMap((node) => heartbeats.of(node)?.load?.diskLoad ?? []));
   }
 
-  /**
-   * Assigns new terms to the slots whose leader reports that its term was already used.
-   * A failed commit is not retried here, because the next heartbeat repeats the report.
-   */
+  /** Assigns new terms to the slots whose leader reports that its term was already used. */
   #replaceUsedTerms({ nodeId, usedTerms }: HeartbeatRequest): void {
-    if (usedTerms === undefined) return;
+    if (usedTerms !== undefined) this.#store("new terms", (state) => replaceUsedTerms(state, nodeId, usedTerms));
+  }
+
+  /** Commits what a heartbeat has shown. A failed commit is not retried here, because the next heartbeat shows it again. */
+  #store(what: string, change: (state: ClusterState) => ClusterState): void {
     this.#parts
-      .change((state) => replaceUsedTerms(state, nodeId, usedTerms))
-      .catch((error: unknown) => this.#deps.logger.warn({ reason: messageOf(error) }, "could not store new terms"));
+      .change(change)
+      .catch((error: unknown) => this.#deps.logger.warn({ reason: messageOf(error) }, `could not store ${what}`));
   }
 
   #noteServed({ nodeId, startId }: HeartbeatRequest, nowMs: number): void {

@@ -16,10 +16,21 @@ const apiVersion = "pika.io/v1alpha1";
 const storage = { storageClassName: "retained" };
 const MANIFESTS = [
   {
+    apiVersion: "v1",
+    kind: "PersistentVolumeClaim",
+    metadata: { name: "history" },
+    spec: { ...storage, accessModes: ["ReadWriteOnce"], resources: { requests: { storage: "1Gi" } } },
+  },
+  {
     apiVersion,
     kind: "PikaCluster",
     metadata: { name: "main" },
-    spec: { nodes: { replicas: 2, storage }, manager: { replicas: 1 }, etcd: { managed: { storage } } },
+    spec: {
+      nodes: { replicas: 2, storage },
+      manager: { replicas: 1 },
+      etcd: { managed: { storage } },
+      backup: { url: "file:///pika", volumeClaimName: "history" },
+    },
   },
   {
     apiVersion,
@@ -60,9 +71,10 @@ describe.runIf(hasCluster("the adoption of retained volumes"))("a deleted namesp
     await place.ready("main", ["orders"]);
     const { clusterID } = await place.status("main");
     const password = await readPassword("orders-connection");
-    // The claims are listed by name, so the first is that of etcd's member 0.
+    await place.until("main", { type: "BackupHealthy", status: "True" });
+    // The claims are listed by name, so the first is that of etcd's member 0, and the last is the archive's.
     const [, ...volumes] = await listVolumes();
-    expect(volumes).toHaveLength(4);
+    expect(volumes).toHaveLength(5);
     await expectReply(password, "mset a 1 b 2 c 3", "OK");
     await place.end();
 
@@ -80,6 +92,7 @@ describe.runIf(hasCluster("the adoption of retained volumes"))("a deleted namesp
     expect((await place.status("main")).clusterID).toBe(clusterID);
     expect((await listVolumes()).slice(1)).toEqual(volumes);
     await expectReply(password, "mget a b c", "1\n2\n3");
+    await place.until("main", { type: "BackupHealthy", status: "True" });
 
     await place.until("orders", { type: "PasswordUnknown", status: "True" }, "pikatables");
     await place.kubectl(["create", "secret", "generic", "orders-password", "--from-literal=password=after-adoption"]);

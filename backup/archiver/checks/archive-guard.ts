@@ -47,7 +47,6 @@ export interface ArchiveGuardDeps {
 
 export class ArchiveGuard {
   readonly shared: GuardContext;
-  readonly #retentionMs: number;
   readonly #context: ArchiverContext;
   readonly #deps: ArchiveGuardDeps;
   readonly #periodic: PeriodicCheck;
@@ -70,8 +69,7 @@ export class ArchiveGuard {
 
   constructor(options: ArchiveGuardOptions, context: ArchiverContext, deps: ArchiveGuardDeps) {
     const record = new CheckRecord(context);
-    this.shared = { record, walks: new Gate(PARALLEL_WALKS), reportedMs: new Map() };
-    this.#retentionMs = options.retentionMs;
+    this.shared = { record, walks: new Gate(PARALLEL_WALKS), reportedMs: new Map(), retentionMs: options.retentionMs };
     this.#context = context;
     this.#deps = deps;
     this.#periodic = new PeriodicCheck(options.verifyPeriodMs, context, { record, guards: deps.guards });
@@ -245,8 +243,8 @@ export class ArchiveGuard {
 
   /** Forgets expired damage and deleted backups. The next save drops them from the store. */
   #forgetOldDamage(): void {
-    const { record } = this.shared;
-    const horizonMs = this.#context.clock.wallMs() - this.#retentionMs;
+    const { record, retentionMs } = this.shared;
+    const horizonMs = this.#context.clock.wallMs() - retentionMs;
     for (const [folder, { foundMs, lostBackups }] of Object.entries(record.content.damage)) {
       if (foundMs < horizonMs && lostBackups.length === 0) delete record.content.damage[folder];
     }

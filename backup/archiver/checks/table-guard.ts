@@ -65,6 +65,7 @@ export interface GuardContext {
    * At startup, the table's guard checks that the archive really reaches that time, and removes the entry.
    */
   readonly reportedMs: Map<TableId, number>;
+  readonly retentionMs: number;
 }
 
 interface GuardParts extends GuardContext {
@@ -98,6 +99,8 @@ export class TableGuard {
   readonly #examined = new Set<string>();
   /** Set while the damage is reported as a failure of the backup. `sinceMs` is a monotonic time. */
   #failure: { readonly cause: ArchiveProblem; readonly sinceMs: number } | undefined;
+  /** The result of `#checkReported`. */
+  #earlier: TableBackup["earlier"];
   #round = 0;
   /** The keys of the objects that the last spot check found. */
   #witnesses: readonly string[] = [];
@@ -133,9 +136,12 @@ export class TableGuard {
     return this.#parts.record.content.damage[this.folder];
   }
 
-  get report(): Pick<TableBackup, "damage"> {
+  get report(): Pick<TableBackup, "damage" | "earlier"> {
     const { damage } = this;
-    return damage === undefined ? {} : { damage: { foundMs: damage.foundMs, message: damage.message } };
+    return {
+      ...(damage && { damage: { foundMs: damage.foundMs, message: damage.message } }),
+      ...(this.#earlier && { earlier: this.#earlier }),
+    };
   }
 
   get problem(): BackupProblem | undefined {
@@ -152,8 +158,10 @@ export class TableGuard {
     const { record, uploader } = this.#parts;
     this.isRunning = true;
     this.#listedKey = this.newestKey;
+    // The windows may grow while the check is retried.
+    const { windows } = this;
     try {
-      await this.#retrier.run(signal, () => this.#checkReported(signal));
+      await this.#retrier.run(signal, () => this.#checkReported(windows, signal));
       while (!record.isLoaded) await delay(clock, POLL_MS, signal);
       // Examine earlier damage again, because someone may have restored the objects.
       if (this.damage?.withdrawn.length || this.damage?.lostBackups.length) this.#enqueue([]);
@@ -259,19 +267,27 @@ export class TableGuard {
   }
 
   /**
-   * Checks that the archive reaches the time that the previous archiver reported to the manager.
-   * Nothing else reveals that the newest objects were lost while no archiver ran.
+   * Checks that the archive has the time that an earlier archiver reported to the manager.
+   * Nothing else reveals that the newest objects, or all of them, were lost while no archiver ran.
+   * @param windows the windows that the archiver found at its start.
    */
-  async #checkReported(signal: AbortSignal): Promise<void> {
-    const { store, folder, table } = this.#context;
-    const timeMs = this.#parts.reportedMs.get(table.id) ?? 0;
-    const isShort = (this.windows.at(-1)?.untilMs ?? 0) < timeMs;
-    if (isShort && (await findCoveringLog(store, { folder, timeMs }, { signal })) === undefined) {
+  async #checkReported(windows: Spans, signal: AbortSignal): Promise<void> {
+    const { store, folder, table, clock } = this.#context;
+    const { reportedMs, retentionMs } = this.#parts;
+    const timeMs = reportedMs.get(table.id);
+    if (!timeMs) return;
+    const isFound =
+      covers(windows, timeMs) || (await findCoveringLog(store, { folder, timeMs }, { signal })) !== undefined;
+    const isShort = (windows.at(-1)?.untilMs ?? 0) < timeMs;
+    if (isShort && !isFound) {
       const text = `the objects up to ${formatTime(timeMs)} that the last archiver stored are missing`;
       this.#noteFailure({ key: logFolder(folder), problem: text });
       this.suspect([{ key: logFolder(folder), problem: text, isCertain: true }]);
     }
-    this.#parts.reportedMs.delete(table.id);
+    // Restored metadata can name a time that the retention has deleted since. Its absence then proves nothing.
+    const hasExpired = !isShort && timeMs < clock.wallMs() - retentionMs;
+    if (isFound || !hasExpired) this.#earlier = { untilMs: timeMs, isFound };
+    reportedMs.delete(table.id);
   }
 
   get #isBusy(): boolean {

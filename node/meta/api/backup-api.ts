@@ -29,6 +29,9 @@ export const MAX_REPORTED_WINDOWS = 8;
 export const MAX_PROBLEM_LENGTH = 1024;
 /** The `problem.reason` of a table while the archiver repairs damage that it has found in the archive. */
 export const ARCHIVE_DAMAGED = "ArchiveDamaged";
+/** The reason of the backup's problem while the archive lacks history that the metadata know of. */
+export const ARCHIVE_LOST = "ArchiveLost";
+const MAX_URL_LENGTH = 2048;
 const MAX_REASON_LENGTH = 64;
 
 /** A backup's name follows the rule for Kubernetes object names. It becomes part of an object key in the archive. */
@@ -63,8 +66,26 @@ const tableBackupSchema = z.object({
   problem: problemSchema.optional(),
   /** When the archiver last found missing or damaged objects in the table's archive. `message` says what was lost. */
   damage: z.object({ foundMs: countSchema, message: z.string().max(MAX_PROBLEM_LENGTH) }).optional(),
+  /** Whether the archiver has found, at its start, the moment that the manager had sent in `reported`. */
+  earlier: z.object({ untilMs: countSchema, isFound: z.boolean() }).optional(),
 });
 export type TableBackup = z.infer<typeof tableBackupSchema>;
+
+/** What the metadata know of a table's archive (operator/manager/backup/core/archive-record.ts). */
+export const archiveRecordSchema = z.object({
+  url: z.string().max(MAX_URL_LENGTH),
+  /** A moment that the archive has had, or 0. */
+  untilMs: countSchema,
+  /** Set if an archiver has not found that moment. */
+  isLost: z.literal(true).optional(),
+  /** The moment whose loss a person has last accepted. */
+  acceptedMs: countSchema.optional(),
+});
+export type ArchiveRecord = z.infer<typeof archiveRecordSchema>;
+
+/** `tables` names the tables whose loss was accepted by this call. */
+export const archiveLossReplySchema = z.object({ tables: z.array(tableNameSchema).max(MAX_TABLES) });
+export type ArchiveLossReply = z.infer<typeof archiveLossReplySchema>;
 
 /** The periodic check of the whole archive. */
 const backupCheckSchema = z.object({
@@ -95,7 +116,7 @@ export const MAX_RELEASED_REPLICAS = 65_536;
 export const backupReportSchema = z.object({
   /** A random id that each archiver process generates at startup. */
   run: z.string().regex(/^[0-9a-f]{16}$/),
-  url: z.string().max(2048),
+  url: z.string().max(MAX_URL_LENGTH),
   /** The state of each archived table. A table is listed only after the archiver has seen it in the topology. */
   tables: z.array(tableBackupSchema).max(MAX_TABLES),
   /** A problem that affects all tables, such as wrong credentials. */
@@ -142,7 +163,7 @@ export const backupReportReplySchema = z.object({
   /** Replaces `wanted` while the manager's list may be incomplete, so that the archiver can already take the known backups. */
   wantedSoFar: z.array(wantedBackupSchema).max(MAX_NAMED_BACKUPS).optional(),
   /**
-   * The end of each table's last window, as previously reported for this archive URL.
+   * For each table, the newest moment that the archive at this URL is known to have had.
    * Sent to an archiver that reports no tables yet.
    */
   reported: z

@@ -612,6 +612,8 @@ export const nodeReplySchema = z.object({
   drainedBy: z.string().nullable().default(null),
   /** The node's disk may be discarded: the manager is replacing the node, and other nodes have all its data. */
   isDiskDispensable: z.literal(true).optional(),
+  /** The node has not returned since the cluster was adopted, and an empty node was refused its name. */
+  isVolumeMissing: z.literal(true).optional(),
   /** The unavailability caused by the node's last restart. It is null if the node led no slots, or if this manager saw no restart. */
   lastPause: leadPauseSchema.nullable().default(null),
   /**

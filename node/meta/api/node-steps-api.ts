@@ -18,7 +18,7 @@ export type DrainRequest = z.infer<typeof drainRequestSchema>;
 
 export const retireRequestSchema = z.object({
   ...stepSchema,
-  /** Retires a permanently lost node without draining it first. Its slots must have in-sync replicas on other nodes. */
+  /** Retires a permanently lost node without draining it first. Its slots must be in sync on other nodes, unless it `isVolumeMissing`. */
   isForced: z.boolean().default(false),
   /** Set when a node asks to be retired because its own files are damaged. The status shows this description for an hour. */
   damage: z.string().max(1000).optional(),

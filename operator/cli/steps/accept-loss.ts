@@ -2,9 +2,11 @@
  * `pika accept-loss`: brings a table's slots back into service after a permanent loss of replicas.
  * - A slot whose data no node has any more is recreated empty.
  * - A slot of a consistent table that has lost most of its voters gets a new majority. Acknowledged writes may be lost.
+ * With `--archive`, it only ends the backup's problem `ArchiveLost`.
  */
 
 import { countOf, pluralize } from "../../../node/base/text/count-of.ts";
+import type { ArchiveLossReply } from "../../../node/meta/api/backup-api.ts";
 import type { StatusReply, TableReply } from "../../../node/meta/api/manager-api.ts";
 import type { AcceptLossRequest } from "../../../node/meta/api/node-steps-api.ts";
 import type { Output } from "../output.ts";
@@ -58,4 +60,14 @@ export async function runAcceptLoss(source: LossSource, table: string, output: O
     output.line(
       `${countOf(waiting, "slot without a leader is", "slots without a leader are")} unchanged: a node may still have the data`,
     );
+}
+
+/** Runs `pika accept-loss --archive`. Errors of the manager client are passed on. */
+export async function runAcceptArchiveLoss(
+  source: { acceptArchiveLoss(): Promise<ArchiveLossReply> },
+  output: Output,
+): Promise<void> {
+  const { tables } = await source.acceptArchiveLoss();
+  if (tables.length === 0) output.line("the archive is not known to have lost its history: nothing was changed");
+  for (const table of tables) output.line(`the loss of the earlier history of table ${table} is accepted`);
 }

@@ -10,6 +10,7 @@ import { makeFinding } from "../finding.ts";
 export function findOutages({ nodes }: RuleInput): Finding[] {
   return nodes.flatMap((node) => {
     if (node.busy !== undefined) return [describeBlocked(node.name, node.busy)];
+    if (node.isVolumeMissing) return [describeMissingVolume(node)];
     if (node.word === "down") return [describeDown(node)];
     return node.word === "starting" ? [describeStarting(node)] : [];
   });
@@ -25,6 +26,16 @@ function describeDown({ name, isAlive, isRelieved, leads }: Member): Finding {
     remedy: "check its process or pod, read `pika logs`, and bring it back",
     nodes: [name],
     ...(leads > 0 && { slots: leads, figures: [`it still leads ${countOf(leads, "slot")}`] }),
+  });
+}
+
+/** The command has the member's id, because its name passes to the empty node, which a repeated command must not retire. */
+function describeMissingVolume({ id, name, replicas }: Member): Finding {
+  return makeFinding("VolumeMissing", {
+    title: `${name} lacks its volume`,
+    text: `${name} started empty and is refused, because the adopted cluster has ${countOf(replicas, "replica")} on its earlier volume`,
+    remedy: `give it that volume back. If the volume is lost, confirm that with \`pika retire ${id} --force\``,
+    nodes: [name],
   });
 }
 

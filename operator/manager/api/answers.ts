@@ -170,6 +170,7 @@ function nodeOf(question: Question, record: NodeRecord, holdings: Holdings | und
     ...(isBarred(question.state.settings.leases, node.id) && { isBarred: true }),
     drainedBy: record.drainedBy ?? null,
     ...(question.session.replacer.isDispensable(question.state, record) && { isDiskDispensable: true }),
+    ...(record.volume === "missing" && node.state !== "retired" && { isVolumeMissing: true }),
     lastPause: question.session.pauses.lastOf(node.id) ?? null,
     ...(observation?.secretIds === undefined ? {} : { secretIds: [...observation.secretIds] }),
     ...lastSyncOf(question, observation),

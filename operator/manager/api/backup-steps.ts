@@ -2,6 +2,7 @@
 
 import { THIS_RELEASE } from "../../../node/base/transitions.ts";
 import type {
+  ArchiveLossReply,
   BackupReport,
   BackupRequest,
   DeleteBackupReply,
@@ -9,6 +10,7 @@ import type {
   NamedBackupsReply,
 } from "../../../node/meta/api/backup-api.ts";
 import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
+import { acceptArchiveLoss, listLostArchives } from "../backup/core/archive-record.ts";
 import { describeLostSpan, listLostSpans } from "../backup/core/backup-status.ts";
 import {
   addBackup,
@@ -37,6 +39,15 @@ export function answerBackupReport({ session, state }: Question, report: BackupR
       session.incidents.noteBackupGap(span.untilMs, describeLostSpan(table.name, span), table.name);
   }
   return answer(session.backups.noteReport(report, state));
+}
+
+export async function answerArchiveLoss({ session }: Question): Promise<ApiReply> {
+  let tables: string[] = [];
+  await session.change((state) => {
+    tables = listLostArchives(state).map(({ table }) => table.name);
+    return acceptArchiveLoss(state);
+  });
+  return answer({ tables } satisfies ArchiveLossReply);
 }
 
 export function answerBackups({ session, state }: Pick<Question, "session" | "state">): ApiReply {

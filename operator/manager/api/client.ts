@@ -12,6 +12,8 @@ import { messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { HttpReply } from "../../../node/base/network/http-client.ts";
 import { fixedTls, type TlsMaterial, type TlsSource } from "../../../node/base/tls/credentials.ts";
 import {
+  type ArchiveLossReply,
+  archiveLossReplySchema,
   type BackupReport,
   type BackupReportReply,
   type BackupRequest,
@@ -295,6 +297,10 @@ export class ManagerClient {
   replaceMember(name: string, request: ReplaceMemberRequest): Promise<ReplaceMemberReply> {
     const path = `/v1/etcd/members/${encodeURIComponent(name)}/replace`;
     return this.#ask({ method: "POST", path, body: request }, replaceMemberReplySchema);
+  }
+
+  acceptArchiveLoss(): Promise<ArchiveLossReply> {
+    return this.#ask({ method: "POST", path: "/v1/backup/accept-loss" }, archiveLossReplySchema);
   }
 
   /** Sends the archiver's report. The archiver calls this once a second. */

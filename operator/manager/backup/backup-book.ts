@@ -19,6 +19,7 @@ import {
 } from "../../../node/meta/api/backup-api.ts";
 import type { ReplicaId, TableId } from "../../../node/meta/ids.ts";
 import type { ClusterState, TableRecord } from "../core/cluster-state.ts";
+import { recordArchives } from "./core/archive-record.ts";
 import { describeBackup, levelOfArchivers, RESUME_MS, SILENT_MS } from "./core/backup-status.ts";
 import { isDesiredCurrent, markTables, restoreStateOf } from "./core/marks.ts";
 import { findBlocker, listBackups, settleBackups } from "./core/named-backups.ts";
@@ -82,10 +83,12 @@ export class BackupBook {
     for (const id of this.#restores.keys()) if (!state.tables.get(id)?.table.isRestoring) this.#restores.delete(id);
   }
 
-  /** Updates the tables' `isArchived` and `isRestoring` flags, and records the named backups that have finished. */
+  /** Updates the tables' marks and what is known of their archives, and records the named backups that have finished. */
   plan(state: ClusterState): ClusterState {
     const running = this.#running;
-    return settleBackups(markTables(state), (id) => findReported(running, id), Math.round(this.#clock.wallMs()));
+    // Follow only one archiver. Two with different URLs would otherwise rewrite the records at each pass.
+    const recorded = recordArchives(markTables(state), running.toSorted(byStart)[0]?.report);
+    return settleBackups(recorded, (id) => findReported(running, id), Math.round(this.#clock.wallMs()));
   }
 
   noteReport(report: BackupReport, state: ClusterState): BackupReportReply {
@@ -109,10 +112,16 @@ export class BackupBook {
     // Send that only while backup is enabled and the held backups are known. An archiver that still runs after `spec.backup` was
     // removed would otherwise delete the backups that were held until then.
     const mayPrune = this.#expected !== undefined && this.isHeldKnown(state);
-    return { epoch: state.epoch, ...(mayPrune ? { wanted } : { wantedSoFar: wanted }), ...this.#noteWindows(report) };
+    this.#noteWindows(report);
+    const reported = report.tables.length === 0 ? this.#listReported(report.url, state) : [];
+    return {
+      epoch: state.epoch,
+      ...(mayPrune ? { wanted } : { wantedSoFar: wanted }),
+      ...(reported.length > 0 && { reported }),
+    };
   }
 
-  #noteWindows({ url, tables }: BackupReport): Pick<BackupReportReply, "reported"> {
+  #noteWindows({ url, tables }: BackupReport): void {
     if (url !== this.#reported.url) this.#reported = { url, untilMs: new Map() };
     const known = this.#reported.untilMs;
     for (const { id, windows, problem } of tables) {
@@ -121,8 +130,15 @@ export class BackupBook {
       if (last !== undefined) known.set(id, last.untilMs);
       else if (problem?.reason === ARCHIVE_DAMAGED) known.delete(id);
     }
-    if (tables.length > 0 || known.size === 0) return {};
-    return { reported: [...known].map(([id, untilMs]) => ({ id, untilMs })) };
+  }
+
+  /** Lists the moment that a new archiver must find for each table. The stored one is older, but outlasts this manager. */
+  #listReported(url: string, { tables }: ClusterState): NonNullable<BackupReportReply["reported"]> {
+    return [...tables].flatMap(([id, { archive }]) => {
+      const stored = archive?.url === url ? archive : undefined;
+      const untilMs = stored?.isLost ? stored.untilMs : (this.#reported.untilMs.get(id) ?? stored?.untilMs);
+      return untilMs ? { id, untilMs } : [];
+    });
   }
 
   /** The highest feature level that all running archivers support. If none is running, the last one that reported decides. */
@@ -210,6 +226,10 @@ export class BackupBook {
       (one) => one === latest || (one.lastMs > latest.firstMs && latest.lastMs - one.lastMs < LIVE_MS),
     );
   }
+}
+
+function byStart(a: Archiver, b: Archiver): number {
+  return a.firstMs - b.firstMs;
 }
 
 /**

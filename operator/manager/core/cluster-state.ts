@@ -4,7 +4,7 @@
  * by comparing object identity. `nodes`, `tables` and `assignments` share their objects with the topology.
  */
 
-import type { RestoreProgress, StoredBackup } from "../../../node/meta/api/backup-api.ts";
+import type { ArchiveRecord, RestoreProgress, StoredBackup } from "../../../node/meta/api/backup-api.ts";
 import type { ClusterSpec, TableSpec } from "../../../node/meta/api/manager-api.ts";
 import { type ClusterPlacement, DEFAULT_PLACEMENT } from "../../../node/meta/api/moves-api.ts";
 import type { StoredStandby } from "../../../node/meta/api/standby-api.ts";
@@ -45,6 +45,8 @@ export interface NodeRecord {
   readonly isReplacementDeclined?: true | undefined;
   /** The node's leaders are evicted: it hands over the slots that it leads, and is handed none until it restarts. */
   readonly isRelieved?: true | undefined;
+  /** Set while the node has not reported since the cluster was adopted (adopted-nodes.ts). */
+  readonly volume?: "awaited" | "missing" | undefined;
 }
 
 /** Who declared a spec (`owner`), and which version of the spec it is (`generation`). */
@@ -80,6 +82,7 @@ export interface TableRecord extends Intent {
   /** The source that `spec.restore` named. It is kept after `spec.restore` is removed. */
   readonly restoreSource?: RestoreSource | undefined;
   readonly standby?: StoredStandby | undefined;
+  readonly archive?: ArchiveRecord | undefined;
 }
 
 /** The stored state of a table's restores (operator/manager/backup/core/marks.ts). */

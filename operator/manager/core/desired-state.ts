@@ -35,6 +35,7 @@ import { findStandbyFault, withStandbyShape } from "../standby/core/standby-spec
 import { protectionOf } from "../tables/core/protected-tables.ts";
 import { findRangeSizeFault } from "../tables/core/range-limits.ts";
 import { declareUsers, findDeclaredFault, findLoginClash, type UsersFault } from "../tables/core/table-users.ts";
+import { awaitVolumes } from "./adopted-nodes.ts";
 import {
   type ClusterState,
   comingEpoch,
@@ -108,7 +109,8 @@ export function putCluster(stored: ClusterState, request: PutClusterRequest): De
     credentialsEpoch: isAdminKept ? settings.credentialsEpoch : comingEpoch(state),
   };
   const isPlacedAlike = before?.nodes === spec.nodes && isSameData(before.placement, spec.placement);
-  const changed = { ...state, settings: next };
+  const isAdopted = current !== undefined && current.owner !== "" && current.owner !== owner;
+  const changed = { ...(isAdopted ? awaitVolumes(state) : state), settings: next };
   return { ok: true, state: isPlacedAlike ? changed : resumeMoves(changed) };
 }
 

@@ -16,6 +16,7 @@ import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { MAX_NODES } from "../../../node/meta/schemas.ts";
 import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology/topology.ts";
 import { isBeingReplaced } from "../replacement/core/replacement-marks.ts";
+import { lacksVolume } from "./adopted-nodes.ts";
 import { type ClusterState, type NodeRecord, withEntry } from "./cluster-state.ts";
 
 export type RegistrationVerdict =
@@ -26,6 +27,8 @@ export type RegistrationVerdict =
       readonly kind: "refused";
       readonly code: "NameInUse" | "NotSupported" | "ProtocolVersion";
       readonly message: string;
+      /** The member of an adopted cluster whose volume this node should have had. */
+      readonly missing?: NodeId;
     };
 
 /** Decides whether a registering node may join or rejoin the cluster, and returns the verdict. */
@@ -65,6 +68,12 @@ export function judgeRegistration(
       `a node named ${request.name} (id ${namesake.id}, at ${hostPort(namesake.host, namesake.peerPort)}) is alive; ` +
       `this one has id ${request.nodeId}: stop the other one, or give this one another name`;
     return { kind: "refused", code: "NameInUse", message };
+  }
+  if (namesake !== undefined && lacksVolume(state, namesake.id, request)) {
+    const message =
+      `this node is empty, and the adopted cluster has data on the earlier volume of ${request.name}: attach that volume, or ` +
+      `confirm that it is lost with \`pika retire ${namesake.id} --force\``;
+    return { kind: "refused", code: "NameInUse", message, missing: namesake.id };
   }
   if (known === undefined && namesake === undefined && countMembers(state) >= MAX_NODES) {
     return { kind: "refused", code: "NotSupported", message: `a cluster has at most ${MAX_NODES} nodes` };

@@ -7,7 +7,7 @@
 import { z } from "zod";
 import { decodeJson } from "../../../node/base/decode.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
-import { restoreStatusSchema, storedBackupSchema } from "../../../node/meta/api/backup-api.ts";
+import { archiveRecordSchema, restoreStatusSchema, storedBackupSchema } from "../../../node/meta/api/backup-api.ts";
 import { clusterEventSchema } from "../../../node/meta/api/insight-api.ts";
 import { machineSchema } from "../../../node/meta/api/machines-api.ts";
 import { clusterSpecSchema, tableSpecSchema } from "../../../node/meta/api/manager-api.ts";
@@ -68,6 +68,7 @@ const RECORDS = {
     drainedBy: z.string().optional(),
     isReplacementDeclined: z.literal(true).optional(),
     isRelieved: z.literal(true).optional(),
+    volume: z.enum(["awaited", "missing"]).optional(),
   }),
   table: z.object({
     owner: z.string(),
@@ -83,6 +84,7 @@ const RECORDS = {
     spec: tableSpecSchema,
     restoreSource: restoreSourceSchema.optional(),
     standby: storedStandbySchema.optional(),
+    archive: archiveRecordSchema.optional(),
     restore: restoreStatusSchema
       .omit({ state: true })
       .extend({ isFinished: z.literal(true).optional() })

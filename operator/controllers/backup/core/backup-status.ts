@@ -9,7 +9,7 @@ import type { Condition } from "../../../kube/core/status-change.ts";
 import { findRefusalOf } from "../../cluster/core/spec-parts.ts";
 import type { ClusterObservation, ClusterStatus, Pod } from "../../core/cluster-observation.ts";
 import { makeCondition, SUSPENDED, type Why } from "../../core/conditions.ts";
-import { findingsOfCondition, formatFindings, healthOfCluster } from "../../core/health/health.ts";
+import { findingsOfCondition, formatFinding, formatFindings, healthOfCluster } from "../../core/health/health.ts";
 import { reportedReason } from "../../core/reasons/reported-reason.ts";
 import type { Blocker } from "../../core/task.ts";
 import { diagnosePod, findUnreachable } from "../../pods/core/diagnose-pods.ts";
@@ -94,7 +94,7 @@ function judgeHealth(observation: ClusterObservation, facts: ArchiverFacts | und
   if (broken) return condition("False", broken);
   if (reported?.problem) {
     const { reason, message } = reported.problem;
-    const why = { reason: reportedReason(reason), message };
+    const why = { reason: reportedReason(reason), message: formatFinding({ text: message, remedy: "" }) };
     return condition(reported.health === "failing" ? "False" : "Unknown", why);
   }
   const before = live.status?.conditions?.find(({ type }) => type === BACKUP_HEALTHY);

@@ -18,12 +18,14 @@ import { TLS_MODES } from "../../../api/v1alpha1/cluster/client-tls.ts";
 import type { FoundCluster, StoreRefusal } from "../../../manager/core/store-refusal.ts";
 import { ADOPT, CLUSTER_ID } from "../../../resources/child-names.ts";
 import type { Claim, ClusterObservation, ClusterStatus, StatefulSet } from "../../core/cluster-observation.ts";
+import { formatFindings, healthOfCluster } from "../../core/health/health.ts";
 import { isUnsupported } from "../../core/old-version.ts";
-import { type Blocker, waitFor } from "../../core/task.ts";
+import { BLOCKED_RETRY_MS, type Blocker, COMPLETE, retry, type TaskResult, waitFor } from "../../core/task.ts";
 import { claimsOf } from "../../volumes/core/volume-roles.ts";
 import { findManagerRefusal } from "./manager-refusal.ts";
 
 export const ADOPTION_GUIDE = "docs/operations/gitops.md#a-deleted-namespace";
+const MISSING_VOLUME_GUIDE = "docs/operations/gitops.md#a-volume-was-left-out";
 
 export interface AdoptionPlan {
   readonly clusterId: string;
@@ -69,12 +71,19 @@ export function blockOnOtherCluster(observation: ClusterObservation, refusal: St
           `Also set spec.version to ${THIS_RELEASE.version}, because this operator cannot run that cluster's version ${found.version}`,
         ]
       : []),
-    `Its nodes' volumes must be reserved for their claims by then, or the nodes start empty: ${ADOPTION_GUIDE}`,
+    `First reserve the volumes of its nodes and of its archive for their claims: ${ADOPTION_GUIDE}`,
     isExternal
       ? "If that cluster still runs, or you want an empty one, set another spec.etcd.external.prefix instead"
       : "For an empty cluster, give the PikaCluster another name instead",
   ];
   return waitFor("AdoptionMismatch", sentences.join(". "));
+}
+
+/** Returns a blocker while the managers refuse empty nodes. It says more than the count of ready pods. */
+export function judgeMissingVolumes(observation: ClusterObservation): TaskResult {
+  const findings = healthOfCluster(observation).filter(({ reason }) => reason === "VolumeMissing");
+  if (findings.length === 0) return COMPLETE;
+  return retry("VolumeMissing", `${formatFindings(findings)}. See ${MISSING_VOLUME_GUIDE}`, BLOCKED_RETRY_MS);
 }
 
 /** Whether the cluster can be adopted only with an upgrade, which the spec does not ask for. */

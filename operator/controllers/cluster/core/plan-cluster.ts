@@ -79,7 +79,7 @@ import {
 import { isHeld, planUnbound, type UnboundPlan } from "../../volumes/core/unbound-claims.ts";
 import { rolesOf, storedStateOf } from "../../volumes/core/volume-roles.ts";
 import { readAdminPasswords } from "./admin-passwords.ts";
-import { type AdoptionPlan, planAdoption } from "./adoption.ts";
+import { type AdoptionPlan, judgeMissingVolumes, planAdoption } from "./adoption.ts";
 import { planAdoptionRecords } from "./adoption-record.ts";
 import { judgeMembers, judgeStore, stuckMember } from "./etcd-members.ts";
 import { isServiceExternal, listAnnounced, planExternalAccess } from "./external-addresses.ts";
@@ -545,6 +545,7 @@ function judge(observation: ClusterObservation, blueprint: ClusterBlueprint, jud
     ["managers", isSpare(managers) ? COMPLETE : managers],
     ["managers", isMismatch ? waitFor("AdoptionMismatch", mismatch) : availability],
     ["volume replacement", explainsDownPods && managers.kind === "Complete" ? replacing : COMPLETE],
+    ["nodes", judgeMissingVolumes(observation)],
     ["nodes", judgeRole(observation, "node", totalOf(judged.spread.spread))],
     ["clients", harm ?? COMPLETE],
     ["etcd", isSpare(etcd) ? etcd : COMPLETE],

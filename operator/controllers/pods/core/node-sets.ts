@@ -64,18 +64,21 @@ export function becameReadyMs(pod: Pod): number {
 /**
  * Returns the desired settings of each zone's StatefulSet.
  * While no manager is available, a missing StatefulSet is not created, because its size depends on the managers' list of nodes.
+ * Nor is it while the managers have another PikaCluster's spec. They refuse empty nodes only once they know of the adoption.
  */
 export function nodeChoices(
   observation: ClusterObservation,
   { spread, unfilled }: { readonly spread: NodeSpread; readonly unfilled: ReadonlySet<string> },
   openSets: ReadonlySet<string>,
 ): ReadonlyMap<string, SetChoice> {
+  const { live, manager } = observation;
+  const mayCreate = manager.kind === "Leads" && (!manager.cluster.owner || manager.cluster.owner === live.metadata.uid);
   const choices = new Map<string, SetChoice>();
   for (const [zone, members] of spread) {
     const set = setsOf(observation, "node").find(
-      ({ metadata }) => metadata.name === nodeSetName(observation.live.metadata.name ?? "", zone),
+      ({ metadata }) => metadata.name === nodeSetName(live.metadata.name ?? "", zone),
     );
-    if (!set && observation.manager.kind === "Unavailable") continue;
+    if (!set && !mayCreate) continue;
     choices.set(zone, { ...setChoice(observation, set, { members, openSets }), isUnfilled: unfilled.has(zone) });
   }
   return choices;

@@ -1,6 +1,7 @@
 /** The calls about backups, restores and standbys. */
 
 import {
+  archiveLossReplySchema,
   backupReportReplySchema,
   backupReportSchema,
   backupRequestSchema,
@@ -20,6 +21,7 @@ import {
 } from "../../../../node/meta/api/standby-api.ts";
 import { answerMomentCheck, answerStandbyReport } from "../../standby/answer-report.ts";
 import {
+  answerArchiveLoss,
   answerBackupReport,
   answerBackups,
   answerCreateBackup,
@@ -38,6 +40,14 @@ export const BACKUP_ROUTES: readonly Route[] = [
     reply: backupReportReplySchema,
     readOnly: "refused",
     run: (call, _query, body) => answerBackupReport(call, body),
+  }),
+  route({
+    method: "POST",
+    path: "/v1/backup/accept-loss",
+    summary: "Accepts that the archive has lost its earlier history, which ends the problem ArchiveLost.",
+    reply: archiveLossReplySchema,
+    readOnly: "refused",
+    run: answerArchiveLoss,
   }),
   route({
     method: "GET",

@@ -4,7 +4,12 @@
  * It is recorded once, and never changes.
  */
 
-import type { BackupProblem, BackupStatus, StoredBackup } from "../../../../node/meta/api/backup-api.ts";
+import {
+  ARCHIVE_LOST,
+  type BackupProblem,
+  type BackupStatus,
+  type StoredBackup,
+} from "../../../../node/meta/api/backup-api.ts";
 import {
   type BackupMoment,
   comparePositions,
@@ -51,7 +56,7 @@ export function findFirstCopy(
   tables: readonly Pick<TopologyTable, "id">[],
   status: BackupStatus | undefined,
 ): BackupProblem | undefined {
-  if (status?.health !== "starting") return undefined;
+  if (status?.health !== "starting" && status?.problem?.reason !== ARCHIVE_LOST) return undefined;
   const uncopied = status.tables.find(({ id, windows }) => windows.length === 0 && tables.some((one) => one.id === id));
   return uncopied && { reason: "BaseCopyRunning", message: `table ${uncopied.name} has no base copy yet` };
 }

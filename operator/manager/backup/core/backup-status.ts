@@ -8,6 +8,7 @@ import { formatTime } from "../../../../node/base/text/format-time.ts";
 import { listSome } from "../../../../node/base/text/list-some.ts";
 import {
   ARCHIVE_DAMAGED,
+  ARCHIVE_LOST,
   type BackupProblem,
   type BackupReport,
   type BackupStatus,
@@ -20,6 +21,7 @@ import type { TableId } from "../../../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { MAX_ARCHIVE_LEAD_MS } from "../../../../node/meta/reports/clock-report.ts";
 import type { ClusterState, TableRecord } from "../../core/cluster-state.ts";
+import { describeArchiveLoss, listLostArchives } from "./archive-record.ts";
 
 /** An archiver counts as silent after this long without a report. The time is long enough for an archiver to restart. */
 export const SILENT_MS = 30_000;
@@ -167,17 +169,29 @@ function findLag(windows: readonly RestorableWindow[], nowMs: number): BackupPro
 function listFindings(state: ClusterState, tables: readonly TableBackup[], view: BackupView): Finding[] {
   const silence = findSilence(view);
   const unknown = findUnknownTables(state);
-  if (silence?.health === "failing") return [silence, ...unknown];
-  if (silence !== undefined) return [...unknown, silence];
+  const lost = findLostArchives(state);
+  if (silence?.health === "failing") return [silence, ...lost, ...unknown];
+  if (silence !== undefined) return [...lost, ...unknown, silence];
   const shared = view.live.every((report) => report.problem) ? view.live[0]?.problem : undefined;
   const ofTables = tables.flatMap(({ name, problem }) =>
     problem ? { reason: problem.reason, message: `table ${name}: ${problem.message}` } : [],
   );
-  const failures = [...(shared ? [shared] : []), ...ofTables].map((one): Finding => ({ health: "failing", ...one }));
+  const reported = [...(shared ? [shared] : []), ...ofTables].map((one): Finding => ({ health: "failing", ...one }));
+  // A loss can last for days, so it must not hide a fault that stops the archiving. Damage is usually that same loss.
+  const isDamage = ({ reason }: Finding) => reason === ARCHIVE_DAMAGED;
+  const failures =
+    lost.length === 0 ? reported : [...reported.filter((one) => !isDamage(one)), ...lost, ...reported.filter(isDamage)];
   const uncopied = tables.filter(({ windows }) => windows.length === 0).map(({ name }) => name);
   if (uncopied.length === 0) return [...failures, ...unknown];
   const message = `the first base copy of ${listNames(uncopied)} is not complete yet`;
   return [...failures, ...unknown, { health: "starting", reason: "FirstBaseCopy", message }];
+}
+
+function findLostArchives(state: ClusterState): Finding[] {
+  const lost = listLostArchives(state);
+  if (lost.length === 0) return [];
+  const message = describeArchiveLoss(lost, listNames(lost.map(({ table }) => table.name)));
+  return [{ health: "failing", reason: ARCHIVE_LOST, message }];
 }
 
 function describeCatchingUp(tables: readonly TableBackup[]): Finding[] {

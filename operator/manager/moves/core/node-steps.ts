@@ -5,7 +5,7 @@
  * 1. A request applies only if the cluster is at the epoch that the caller expects.
  * 2. Requests are idempotent, so a caller can retry after a lost reply.
  * 3. Retirement is permanent.
- * 4. No request removes the last copy of a slot, or the majority of its voters.
+ * 4. No request removes the last copy of a slot, or the majority of its voters, unless it confirms that a missing volume is lost.
  */
 
 import { countOf } from "../../../../node/base/text/count-of.ts";
@@ -107,12 +107,15 @@ export function retireNode(
     const message = `node ${node.name} is still running: stop it first, or it would rejoin at once`;
     return refuse("NodeAlive", message);
   }
+  const retired = change(state, record, { state: "retired", drainedBy: record.drainedBy });
+  // An empty node waits for this name. Without the adoption, its registration would have retired the member without any check.
+  if (request.isForced && record.volume === "missing") return retired;
   const isDamaged = request.damage !== undefined;
   const fault = request.isForced ? lossFault(state, node, { copies, isCovered, isDamaged }) : drainFault(state, node);
   // Do not retire a damaged node whose slots would get no successor. Serving its readable data is better than having no leader.
   const stuck = fault === undefined && isDamaged ? stuckFault(state, node, observed) : undefined;
   if (stuck) return stuck;
-  return fault ?? change(state, record, { state: "retired", drainedBy: record.drainedBy });
+  return fault ?? retired;
 }
 
 function drainFault(state: ClusterState, node: TopologyNode): StepResult | undefined {

@@ -116,6 +116,30 @@ describe("after a restart", () => {
     },
   );
 
+  test("every archiver reports that an empty store lacks the earlier history, until that is back", async () => {
+    const { world, running, lateMs } = await startTwoRounds();
+    await running.stop();
+    world.reportedMs = lateMs;
+    const removed = remove(world, () => true);
+    const check = async () => {
+      const next = world.startArchiver();
+      await world.archived();
+      const { earlier } = world.report ?? {};
+      await next.stop();
+      return earlier;
+    };
+    const missing = { untilMs: lateMs, isFound: false };
+    expect([await check(), await check()]).toEqual([missing, missing]);
+    // By now, the retention would have deleted that time from any archive.
+    world.clock.stall(8 * DAY_MS);
+    expect(await check()).toBeUndefined();
+    remove(world, () => true);
+    expect(await check()).toEqual(missing);
+    remove(world, () => true);
+    for (const [key, bytes] of removed) world.store.objects.set(key, bytes);
+    expect(await check()).toEqual({ untilMs: lateMs, isFound: true });
+  });
+
   test("the archiver still reports earlier damage, until the missing objects are restored", async () => {
     const { world, running, earlyMs, secondCopyMs } = await startTwoRounds();
     const removed = remove(world, (key) => key.includes("/base/") && timeOf(key) < secondCopyMs);

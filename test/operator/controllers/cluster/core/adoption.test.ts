@@ -8,10 +8,12 @@ import type {
   Pod,
 } from "../../../../../operator/controllers/core/cluster-observation.ts";
 import { chooseBlocker } from "../../../../../operator/controllers/core/task.ts";
+import { makeFinding } from "../../../../../operator/diagnosis/finding.ts";
 import { refusalOfError, wrongCluster } from "../../../../../operator/manager/core/store-refusal.ts";
 import {
   base64,
   hashPassword,
+  leads,
   observe,
   readyPods,
   settings,
@@ -30,7 +32,7 @@ const child = (name: string, role: string, id: string) => ({
   metadata: { name, labels: { "app.kubernetes.io/component": role }, annotations: { "pika.io/cluster-id": id } },
 });
 
-interface Scene extends Partial<Pick<ClusterObservation, "pods" | "claims" | "sets">> {
+interface Scene extends Partial<Pick<ClusterObservation, "pods" | "claims" | "sets" | "manager">> {
   readonly annotation?: string;
   readonly status?: ClusterStatus;
 }
@@ -102,4 +104,29 @@ test("an adoption ends without the annotation, and starts no manager while an ea
     PIKA_RAISE_HELD_LEVEL: "true",
   });
   expect(blueprint?.version).toBe("0.8.0");
+});
+
+/** Plans the cluster before it has nodes, while a manager leads that has the spec of `owner`. */
+function planWithOwner(owner: string, status?: Parameters<typeof leads>[1]) {
+  const manager = leads(3, status);
+  return plan({
+    status: { clusterID: manager.cluster.clusterId },
+    pods: [...readyPods("etcd", 3), ...readyPods("manager", 3)],
+    manager: { ...manager, cluster: { ...manager.cluster, owner } },
+  });
+}
+
+test("no node starts before the managers know that the cluster is adopted", () => {
+  const hasNodes = ({ children }: ReturnType<typeof plan>) =>
+    children.some(({ object, resource }) => resource.kind === "StatefulSet" && object.metadata.name === "demo-nodes");
+  const before = planWithOwner("earlier");
+  expect([hasNodes(before), before.desired?.owner, hasNodes(planWithOwner("uid-1"))]).toEqual([false, "uid-1", true]);
+});
+
+test("Ready names the command for a node that is refused, instead of counting pods", () => {
+  const finding = makeFinding("VolumeMissing", { title: "", text: "it is empty", remedy: "`pika retire 1 --force`" });
+  expect(planWithOwner("uid-1", { findings: [finding] }).blocker).toMatchObject({
+    reason: "VolumeMissing",
+    message: expect.stringContaining("`kubectl pika retire 1 --force`"),
+  });
 });
