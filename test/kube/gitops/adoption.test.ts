@@ -133,8 +133,8 @@ describe.runIf(hasControlPlane())("the adoption of retained volumes", () => {
 
     await place.edit("pikaclusters", "demo", { metadata: { annotations: { "pika.io/adopt": id } } });
     const refused = await place.until("pikaclusters", "demo", {
-      type: "Ready",
-      status: "False",
+      type: "Reconciling",
+      status: "True",
       reason: "VolumeMissing",
     });
     const retire = /demo-nodes-1 .*`kubectl pika retire (\w+) --force`/;
