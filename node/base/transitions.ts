@@ -26,6 +26,8 @@ export const TRANSITIONS = [
   { name: "forwardedKeySnapshots", introducedIn: "0.9.0" },
   /** An image runs only at level 8 or above. A cluster of 0.8.0 can be at level 7, and its spec may hold it there. */
   { name: "minimumLevel", introducedIn: "0.9.0" },
+  // A replica on a restored volume tells a candidate so. 0.8.0 cannot decode that standing, and gets `suspect`.
+  { name: "restoredStanding", introducedIn: "0.9.0" },
 ] as const;
 
 export type Transition = (typeof TRANSITIONS)[number]["name"];

@@ -63,12 +63,6 @@ export class SyncMark {
     this.#store();
   }
 
-  /** Marks the log as suspect because it has reverted to an older state, as on a restored volume. */
-  raiseSuspicion(): void {
-    this.#isSuspect = true;
-    this.#store();
-  }
-
   /**
    * Keeps the state "suspect" in the file for as long as `isIncomplete` is true.
    * Use this when the node knows only in memory that its replicas may lack entries,

@@ -68,8 +68,10 @@ export interface NodeReport {
   promises(kept: Topology | undefined): [NodeId, number][];
   /** Returns the slot loads and the progress of copies, with which the manager plans and monitors moves. */
   moves?(isFull: boolean): Pick<HeartbeatRequest, "slotLoads" | "copies">;
-  /** Returns the replicas that cannot lead: suspect replicas, and those whose assigned term is already in use. */
-  blockedReplicas?(): Pick<HeartbeatRequest, "suspectReplicas" | "usedTerms">;
+  /** Returns the replicas that cannot lead: suspect replicas, those whose term is already in use, and those that wait after a restore. */
+  blockedReplicas?(): Pick<HeartbeatRequest, "suspectReplicas" | "usedTerms" | "restoreWaits">;
+  /** Whether the node's volume was restored from a snapshot, and its replicas have not caught up since. */
+  isRestored?(): boolean;
   /** Returns the evidence that followers can take over without loss: peers' stop records, and the local followers that are intact. */
   completeReplicas?(): Pick<HeartbeatRequest, "stopRecords" | "intactReplicas">;
   /** Measures the replicas' replay backlogs. */
@@ -188,6 +190,9 @@ export class ManagerAgent implements Service, TopologySource {
   /**
    * Resolves once the node may act as a member: a manager has registered it, or no manager is available. Without managers, the
    * node uses the stored topology. The promise stays pending while managers report that a live node has the same id or name.
+   *
+   * A node on a restored volume waits for a manager's topology. Its stored one may name replaced leaders and former in-sync sets,
+   * and it has forgotten the terms that it promised and the leases that it must not vote for.
    */
   get admitted(): Promise<void> {
     return this.#admitted.promise;
@@ -430,14 +435,18 @@ export class ManagerAgent implements Service, TopologySource {
   #registered(): Promise<void> {
     this.#registering ??= this.#register().then(
       // A retired node is not admitted, because it must not act on its stored topology.
-      () => (this.#isEnded ? undefined : this.#admitted.resolve()),
+      () => (this.#isEnded ? undefined : this.#admit()),
       (error) => {
         this.#registering = undefined;
-        if (codeOf(error) !== NOT_ADMITTED) this.#admitted.resolve();
+        if (codeOf(error) !== NOT_ADMITTED) this.#admit();
         throw error;
       },
     );
     return this.#registering;
+  }
+
+  #admit(): void {
+    if (this.isConfirmed || !this.#deps.report.isRestored?.()) this.#admitted.resolve();
   }
 
   async #register(): Promise<void> {
@@ -458,6 +467,7 @@ export class ManagerAgent implements Service, TopologySource {
       knownEpoch: this.#topology?.epoch ?? 0,
       knownTable: Math.max(0, ...(this.#topology?.tables.keys() ?? [])),
       replicas: [...this.#deps.report.positions()],
+      ...(this.#deps.report.isRestored?.() && { isRestored: true }),
     };
     const reply = await this.ask("POST", "/v1/nodes/register", { schema: registerReplySchema, body: request });
     if (reply.state === "retired") {
@@ -523,6 +533,7 @@ export class ManagerAgent implements Service, TopologySource {
   }
 
   #notify(): void {
+    if (this.isConfirmed) this.#admit();
     for (const listener of [...this.#listeners]) listener();
   }
 }

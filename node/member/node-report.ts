@@ -98,6 +98,10 @@ export class NodeReporter implements NodeReport {
     return this.#sources.isReady();
   }
 
+  isRestored(): boolean {
+    return this.#sources.plane()?.replicas.history.isRestored === true;
+  }
+
   *positions(): Iterable<ReplicaPosition> {
     const plane = this.#sources.plane();
     if (plane === undefined) return;
@@ -139,11 +143,16 @@ export class NodeReporter implements NodeReport {
     return this.#sources.peering()?.replication.granter.promises(kept) ?? [];
   }
 
-  blockedReplicas(): Pick<HeartbeatRequest, "suspectReplicas" | "usedTerms"> {
+  blockedReplicas(): Pick<HeartbeatRequest, "suspectReplicas" | "usedTerms" | "restoreWaits"> {
     const replication = this.#sources.peering()?.replication;
     const suspectReplicas = replication?.listSuspects() ?? [];
     const usedTerms = replication?.candidacies.listUsedTerms() ?? [];
-    return { ...(suspectReplicas.length > 0 && { suspectReplicas }), ...(usedTerms.length > 0 && { usedTerms }) };
+    const restoreWaits = replication?.candidacies.listRestoreWaits() ?? [];
+    return {
+      ...(suspectReplicas.length > 0 && { suspectReplicas }),
+      ...(usedTerms.length > 0 && { usedTerms }),
+      ...(restoreWaits.length > 0 && { restoreWaits }),
+    };
   }
 
   completeReplicas(): Pick<HeartbeatRequest, "stopRecords" | "intactReplicas"> {

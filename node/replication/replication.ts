@@ -140,6 +140,7 @@ export class Replication {
     const positions = new PositionClient({ epoch, defer });
     const hasLeft = (node: NodeId) => grants.hasLeft(node);
     const isSuspect = (replica: ReplicaId) => this.suspects.has(replica);
+    const isRestored = (replica: ReplicaId | undefined) => this.suspects.isRestored(replica);
     const candidacies = new Candidacies({
       clock,
       logger,
@@ -147,6 +148,7 @@ export class Replication {
       follower,
       hasLeft,
       isSuspect: (wanted, log) => this.suspects.hasCandidate(wanted, log),
+      isRestored,
       onMayLead: recheck,
     });
     this.#deps = deps;
@@ -165,7 +167,14 @@ export class Replication {
     this.backlogs = new ReplayBacklogs(clock, host);
     this.cleanStop = this.#createCleanStop(shown);
     this.#positionClient = positions;
-    this.#positionServer = new PositionServer({ ...deps, host: shown, follower, isSuspect, onPromised: recheck });
+    this.#positionServer = new PositionServer({
+      ...deps,
+      host: shown,
+      follower,
+      isSuspect,
+      isRestored,
+      onPromised: recheck,
+    });
     this.archiveEnds = new ArchiveEnds(deps);
     this.#archive = new ArchiveSource(shown, () => source.current(), this.archiveEnds);
     this.#standbys = new StandbyCalls({ clock, logger, leader, host: shown, topology: () => source.current() });
@@ -231,6 +240,7 @@ export class Replication {
       follower: this.follower,
       own: stopRecords && { startId: stopRecords.startId, records: new StopRecords({ ...stopRecords, host, logger }) },
       isSuspect: (replica) => this.suspects.has(replica),
+      isRestored: (replica) => this.suspects.isRestored(replica),
       onAnnounced: () => this.setChanges.stop(),
       onPeerStopping: () => this.setChanges.check(),
     });
@@ -360,7 +370,6 @@ export class Replication {
       manager.onWarmingOrders?.((orders) => this.warmings.follow(orders)) ?? (() => {}),
     ];
     apply();
-    if (host.history.isRestored) this.#deps.syncMark?.raiseSuspicion();
     this.cleanStop.start(host.history.isRestored);
     this.suspects.start();
     this.intact.start();

@@ -121,6 +121,7 @@ export class HeartbeatBook {
       keptEpoch: request.keptEpoch ?? 0,
       promises: new Map(request.promises?.map(([node, ms]) => [node, nowMs + ms * (1 + DRIFT_BOUND)])),
       suspectReplicas: request.suspectReplicas && new Set(request.suspectReplicas),
+      restoreWaits: request.restoreWaits && new Map(request.restoreWaits),
       intactReplicas: request.intactReplicas && new Set(request.intactReplicas),
       stopRecords:
         request.stopRecords &&

@@ -14,6 +14,8 @@
  * 7. A crash makes a replica suspect until it has caught up. A suspect candidate hears a member that is not, or all members.
  *    A leader is not suspect in the term that follows its own.
  * 8. A leader steps down for a successor only when that has every entry. The successor then becomes a member.
+ * 9. A replica on a restored volume waits for a manager, and stays restored until it has caught up and synced.
+ *    If it is the candidate or a member, the candidate hears a member that is not suspect, or all replicas.
  */
 
 import { present } from "../../node/base/assert.ts";
@@ -43,7 +45,21 @@ export const BUGS = [
   "hand-over-before-acknowledgement",
 ] as const;
 
-export type Bug = (typeof BUGS)[number];
+/** The bugs that only a walk with restored volumes can find. */
+export const RESTORE_BUGS = [
+  "restored-leads-as-suspect",
+  "restored-answers-as-suspect",
+  "restored-forgotten-before-sync",
+  "restored-without-manager",
+] as const;
+
+export type Bug = (typeof BUGS | typeof RESTORE_BUGS)[number];
+
+export interface WalkOptions {
+  readonly bug?: Bug | undefined;
+  /** Whether volumes are restored from snapshots. Only the writes that some replica still has must then survive. */
+  readonly hasRestores?: boolean;
+}
 
 export interface Walk {
   readonly violation: string | undefined;
@@ -95,6 +111,10 @@ interface Node {
   /** The last term in which the node stepped down. It has stored that term's successor, and so needs a manager to lead again. */
   handedTerm: number;
   isSuspect: boolean;
+  isRestored: boolean;
+  /** Whether the volume has the file `restored`, which the next start reads. */
+  hasRestoredFile: boolean;
+  snapshot: Pick<Node, "term" | "log" | "kept" | "handedTerm">;
   isRetired: boolean;
   role: Candidacy | Leadership | undefined;
 }
@@ -125,13 +145,18 @@ class Model {
   joinCount = 0;
   #shownTerm = 0;
   #topology: Topology;
+  /** The entries that a leader has shown in their own term. */
+  readonly #confirmed = new Set<Entry>();
+  #wasRestored = false;
+  readonly #hasRestores: boolean;
   readonly #bug: Bug | undefined;
   readonly #random: Prng;
   readonly #nodes: Node[];
   readonly #requests: Request[] = [];
 
-  constructor(seed: number, bug: Bug | undefined) {
+  constructor(seed: number, { bug, hasRestores = false }: WalkOptions) {
     this.#bug = bug;
+    this.#hasRestores = hasRestores;
     this.#random = new Prng(seed);
     const marks = Array.from({ length: this.#pick([2, 2, 3]) }, () => "member" as const);
     const topology = { epoch: 1, term: 1, leader: 0, marks };
@@ -139,12 +164,13 @@ class Model {
     this.#nodes = marks.map((_, id) => ({
       ...{ id, term: 0, log: [], syncedLength: 0, topology, kept: topology, keptAtStart: undefined, role: undefined },
       ...{ registeredEpoch: 1, fencedEpoch: 0, handedTerm: 0, isSuspect: false, isRetired: false },
+      ...{ isRestored: false, hasRestoredFile: false, snapshot: { term: 0, log: [], kept: topology, handedTerm: 0 } },
     }));
   }
 
   /** Runs the random walk. Each stretch of steps makes other actions likely, and leaves some out. */
   walk(): void {
-    const actions: readonly (readonly [weight: number, act: Action])[] = [
+    const actions: (readonly [weight: number, act: Action])[] = [
       [30, (node, other) => this.#act(node, other)],
       [12, (_, other) => this.#deliver(other)],
       [8, (node) => this.#sync(node)],
@@ -159,6 +185,7 @@ class Model {
       [1, (_, other) => this.#promote(other)],
       [1, (node) => this.#crash(node)],
     ];
+    if (this.#hasRestores) actions.push([1, (node) => this.#takeSnapshot(node)], [1, (node) => this.#restore(node)]);
     const retirementStep = this.#random.nextBelow(3 * STEPS);
     let urn: Action[] = [];
     for (let step = 0; step < STEPS && this.violation === undefined; step++) {
@@ -189,7 +216,8 @@ class Model {
     const members = this.#nodes.filter(({ id }) => this.#topology.marks[id] === "member");
     const lacking = members.find(({ log, isSuspect }) => !isSuspect && !this.#hasShown(log));
     if (lacking) this.violation ??= `the member ${lacking.id} lacks a write`;
-    if (!members.some(({ log, syncedLength }) => this.#hasShown(log.slice(0, syncedLength))))
+    if (!this.#nodes.some(({ log }) => this.#hasShown(log))) this.violation ??= "the last copy of a write is cut";
+    if (!this.#wasRestored && !members.some(({ log, syncedLength }) => this.#hasShown(log.slice(0, syncedLength))))
       this.violation ??= "no member has synced every write";
   }
 
@@ -258,6 +286,7 @@ class Model {
   #sync(node: Node): void {
     if (node.syncedLength < node.log.length) this.trace.push(`${node.id} syncs ${node.log.length} entries`);
     node.syncedLength = node.log.length;
+    node.hasRestoredFile = node.isRestored;
   }
 
   #keep(node: Node): void {
@@ -269,13 +298,46 @@ class Model {
     this.trace.push(`${node.id} crashes, and keeps ${log.length} entries and epoch ${node.kept.epoch}`);
     Object.assign(node, { log, syncedLength: log.length, isSuspect: true, role: undefined });
     Object.assign(node, { topology: node.kept, keptAtStart: node.kept, registeredEpoch: Number.POSITIVE_INFINITY });
+    node.isRestored = node.hasRestoredFile;
+    if (this.#wasRestored) this.#excuseLoss();
+  }
+
+  #takeSnapshot(node: Node): void {
+    const { term, log, kept, handedTerm } = node;
+    node.snapshot = { term, log: [...log], kept, handedTerm };
+  }
+
+  #restore(node: Node): void {
+    const { snapshot } = node;
+    this.trace.push(`${node.id} is restored`);
+    this.#wasRestored = true;
+    Object.assign(node, snapshot, { syncedLength: snapshot.log.length, hasRestoredFile: true });
+    this.#crash(node);
+  }
+
+  /** Forgets the shown entries that no log has any more, because a restore has taken their only synced copy. */
+  #excuseLoss(): void {
+    const isKept = (entry: Entry, index: number) =>
+      this.#confirmed.has(entry) && this.#nodes.some(({ log }) => log[index] === entry);
+    const length = this.shown.findLastIndex(isKept) + 1;
+    if (length < this.shown.length) this.#shownTerm = 0;
+    this.shown = this.shown.slice(0, length);
+  }
+
+  #trust(node: Node): void {
+    Object.assign(node, { isSuspect: false, isRestored: false });
+    if (this.#bug === "restored-forgotten-before-sync") node.hasRestoredFile = false;
+  }
+
+  #awaitsManager({ isRestored, topology, registeredEpoch }: Node): boolean {
+    return isRestored && topology.epoch < registeredEpoch && this.#bug !== "restored-without-manager";
   }
 
   #act(node: Node, other: Node): void {
     const { role, topology } = node;
     if (role?.kind === "leader") {
       if (this.#isOneIn(4) && this.#hasLease(node)) node.log.push({ term: node.term });
-      if (other !== node && !other.isRetired) this.#replicate(node, role, other);
+      if (other !== node && !other.isRetired && !this.#awaitsManager(other)) this.#replicate(node, role, other);
       this.#show(node, role);
     } else if (role !== undefined) this.#campaign(node, role, other);
     else if (topology.leader === node.id && topology.epoch >= node.registeredEpoch) {
@@ -289,16 +351,17 @@ class Model {
     return this.#topology.leader === node.id && node.topology.epoch >= node.fencedEpoch;
   }
 
-  #isSuspectCandidate({ id, isSuspect, keptAtStart, log }: Node, term: number): boolean {
+  #isSuspectCandidate({ id, isSuspect, isRestored, keptAtStart, log }: Node, term: number): boolean {
     const lastTerm = positionOf(log).term;
-    const hasLed = keptAtStart?.leader === id && keptAtStart.term === lastTerm;
+    const hasLed = !isRestored && keptAtStart?.leader === id && keptAtStart.term === lastTerm;
     const isExempt = hasLed && (term <= lastTerm + 1 || this.#bug === "former-leader-leads-alone");
     return isSuspect && !isExempt && this.#bug !== "suspect-leads-alone";
   }
 
-  #standingOf({ role, isSuspect, term, log }: Node): Standing {
+  #standingOf({ role, isSuspect, isRestored, term, log }: Node): Standing {
+    const doubt = isRestored && this.#bug !== "restored-answers-as-suspect" ? "restored" : "suspect";
     return {
-      kind: role?.kind === "leader" ? "leading" : isSuspect ? "suspect" : "standing",
+      kind: role?.kind === "leader" ? "leading" : isSuspect ? doubt : "standing",
       term,
       last: positionOf(log),
     };
@@ -310,6 +373,7 @@ class Model {
     return decideCandidacy({
       ...{ term, needsAll, seenTerm: node.term, last: positionOf(node.log), minInSync: 0 },
       isSuspect: needsAll || this.#isSuspectCandidate(node, term),
+      isRestored: node.isRestored && this.#bug !== "restored-leads-as-suspect",
       isSetMember: marks[node.id] === "member",
       others: others.map(({ id }) => ({
         ...{ node: String(id) as NodeId, standing: standings.get(id), isSetMember: marks[id] === "member" },
@@ -319,6 +383,7 @@ class Model {
   }
 
   #campaign(node: Node, candidacy: Candidacy, other: Node): void {
+    if (this.#awaitsManager(other)) return;
     if (other !== node && !other.isRetired && this.#isOneIn(2))
       candidacy.standings.set(other.id, this.#standingOf(other));
     const step = this.#decide(node, candidacy, false);
@@ -334,7 +399,7 @@ class Model {
   #leadWithoutManager(node: Node): void {
     const isUnregistered = node.registeredEpoch === Number.POSITIVE_INFINITY;
     if (!isUnregistered || node.topology.leader !== node.id || node.role !== undefined) return;
-    if (node.topology.term <= node.handedTerm) return;
+    if (node.topology.term <= node.handedTerm || this.#nodes.some((one) => this.#awaitsManager(one))) return;
     if (!this.#nodes.every(({ topology, isRetired }) => topology.leader === node.id && !isRetired)) return;
     const term = Math.max(node.topology.term, ...this.#nodes.map((one) => one.term)) + 1;
     const standings = new Map(this.#nodes.map((one) => [one.id, this.#standingOf(one)]));
@@ -350,7 +415,7 @@ class Model {
     this.trace.push(`${node.id} leads in term ${term} with ${inheritedLength} entries`);
     node.term = term;
     if (this.#bug !== "term-without-entry" || inheritedLength === 0) node.log.push({ term });
-    if (node.topology.epoch >= node.registeredEpoch) node.isSuspect = false;
+    if (node.topology.epoch >= node.registeredEpoch) this.#trust(node);
     const lists = { lengths: new Map(), joinPoints: new Map(), askedToDrop: new Set<number>() };
     node.role = { kind: "leader", inheritedLength, openingLength: node.log.length, ...lists };
   }
@@ -372,7 +437,7 @@ class Model {
     this.#copy(node, follower, this.#pick([0, 1, STEPS, STEPS]));
     lengths.set(follower.id, follower.log.length);
     const isCaughtUp = follower.log.length === node.log.length || this.#bug === "trust-before-caught-up";
-    if (isCaughtUp && follower.topology.epoch >= follower.registeredEpoch) follower.isSuspect = false;
+    if (isCaughtUp && follower.topology.epoch >= follower.registeredEpoch) this.#trust(follower);
   }
 
   #confirmedLength(node: Node, { lengths, askedToDrop }: Leadership): number {
@@ -397,6 +462,7 @@ class Model {
     if (length > this.shown.length) this.trace.push(`${node.id} shows ${length} entries`);
     this.shown = node.log.slice(0, length);
     this.#shownTerm = node.term;
+    if (this.#hasRestores) for (const entry of this.shown) if (entry.term === node.term) this.#confirmed.add(entry);
   }
 
   /** The manager answers only the process that it has registered. */
@@ -438,8 +504,8 @@ class Model {
   }
 }
 
-export function walkModel(seed: number, bug?: Bug): Walk {
-  const model = new Model(seed, bug);
+export function walkModel(seed: number, options: WalkOptions = {}): Walk {
+  const model = new Model(seed, options);
   model.walk();
   const { violation, trace, shown, joinCount } = model;
   return { violation, trace, shownCount: shown.length, joinCount };

@@ -126,6 +126,8 @@ export const registerRequestSchema = z.object({
   knownTable: countSchema.optional(),
   /** The positions of all of the node's replicas. */
   replicas: z.array(replicaPositionSchema).max(MAX_POSITIONS),
+  /** Set if the node's volume was restored from a snapshot, and its replicas have not caught up since. */
+  isRestored: z.boolean().optional(),
 });
 export type RegisterRequest = z.infer<typeof registerRequestSchema>;
 
@@ -225,6 +227,10 @@ const secretIdsSchema = z.array(z.string().regex(/^[0-9a-f]{16}$/)).max(2);
 const usedTermSchema = z.tuple([replicaIdSchema, countSchema, countSchema]);
 export type UsedTerm = z.infer<typeof usedTermSchema>;
 
+/** `[replica id, the nodes whose replicas it must hear before it leads]`. */
+const restoreWaitSchema = z.tuple([replicaIdSchema, z.array(nodeIdSchema).max(MAX_NODES)]);
+export type RestoreWait = z.infer<typeof restoreWaitSchema>;
+
 /**
  * A stop record, as a node reports it. `node` and `startId` identify the peer's process that stopped cleanly.
  * `replicas` lists the reporting node's replicas whose logs end at the same entry as that peer's logs.
@@ -278,6 +284,8 @@ export const heartbeatRequestSchema = z.object({
   backlogs: z.array(replayBacklogSchema).max(MAX_POSITIONS).optional(),
   /** Replicas that cannot lead, because the term that a manager gave them is already in use. */
   usedTerms: z.array(usedTermSchema).max(MAX_POSITIONS).optional(),
+  /** Replicas that cannot lead, because a volume was restored and other replicas may have the later writes. */
+  restoreWaits: z.array(restoreWaitSchema).max(MAX_POSITIONS).optional(),
   /** The load of each slot that the node leads, except empty idle slots. Sent with every full report, and every few seconds. */
   slotLoads: z.array(slotLoadSchema).max(MAX_POSITIONS).optional(),
   /** The slot copies that the node is receiving, or has failed to receive. */

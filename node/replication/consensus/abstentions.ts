@@ -10,7 +10,7 @@ import type { Topology } from "../../meta/topology/topology.ts";
 import { votersOf } from "../../meta/topology/voters.ts";
 import type { LogHistory } from "../../shard/replica/log-history.ts";
 
-type RestoreMark = Pick<LogHistory, "isRestored" | "setRestored">;
+type RestoreMark = Pick<LogHistory, "isRestored" | "setLoss">;
 
 export class Abstentions {
   readonly #self: NodeId;
@@ -45,7 +45,7 @@ export class Abstentions {
       {},
       "this node's log has gone back; its replicas of consistent tables do not vote until they are refilled",
     );
-    this.#store(true);
+    this.#mark?.setLoss("votes", true, this.#logger);
   }
 
   /**
@@ -60,14 +60,6 @@ export class Abstentions {
       .flatMap((slot) => votersOf(slot).flatMap(({ id, node }) => (node === this.#self ? [id] : [])));
     this.#replicas = new Set(this.#isListed ? voters.filter((id) => this.#replicas.has(id)) : voters);
     this.#isListed ||= isConfirmed;
-    if (this.#isListed && this.#replicas.size === 0) this.#store(false);
-  }
-
-  #store(isRestored: boolean): void {
-    try {
-      this.#mark?.setRestored(isRestored);
-    } catch (error) {
-      this.#logger.error({ error }, "the file 'restored' in the data directory could not be made or removed");
-    }
+    if (this.#isListed && this.#replicas.size === 0) this.#mark?.setLoss("votes", false, this.#logger);
   }
 }

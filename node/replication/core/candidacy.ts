@@ -14,6 +14,9 @@
  *    - A member that is not suspect has every acknowledged write. It needs no answers, and only ever extends its log.
  *    - Any other candidate must hear such a member, or all members. Only a member's log may replace a part of its own.
  *    - After a user has accepted data loss, the set says nothing about who has which writes. Invariant 1 then holds again.
+ * 6. A restored volume has lost synced entries too, so their last copy may be on any replica. If the candidate or a set member
+ *    is restored, and no answer proves that the candidate can get every acknowledged write, it hears all replicas.
+ *    Invariant 1 then holds. Only a user who accepts data loss ends that wait.
  */
 
 import type { NodeId } from "../../meta/ids.ts";
@@ -57,6 +60,8 @@ export interface CandidateView {
   readonly minInSync: number;
   /** Whether the candidate's own log may have lost acknowledged writes in a power cut (replicas/suspect-replicas.ts). */
   readonly isSuspect?: boolean;
+  /** Whether the candidate's volume was restored from a snapshot. Such a candidate is also suspect. */
+  readonly isRestored?: boolean;
   readonly isSetMember?: boolean;
   /** Whether a user has accepted data loss in this slot. That makes the candidate the only member, whatever its log has. */
   readonly acceptsLoss?: boolean;
@@ -101,16 +106,26 @@ export function isComplete({ isSetMember, isSuspect }: Pick<CandidateView, "isSe
   return isSetMember === true && !isSuspect;
 }
 
+/** Whether the candidate must hear all replicas, and may fetch from any of them, because a volume was restored. */
+export function needsEveryLog(view: CandidateView): boolean {
+  const isRestored = ({ isSetMember, standing }: OtherReplica) => isSetMember && standing?.kind === "restored";
+  if (view.acceptsLoss || !(view.isRestored || view.others.some(isRestored))) return false;
+  return !(hasSet(view) ? hasWholeMember(view) : view.minInSync > 0 && countUnheard(view) <= view.minInSync);
+}
+
+/** Whether the replica has said where its log ends, or that it has none. */
+export function isHeard({ standing }: Pick<OtherReplica, "standing">): boolean {
+  return hasLog(standing) || standing?.kind === "absent";
+}
+
 function hasSet({ isSetMember, others }: CandidateView): boolean {
   return isSetMember === true || others.some((other) => other.isSetMember);
 }
 
-function hasHeardSet(view: CandidateView): boolean {
-  const members = view.others.filter(({ isSetMember }) => isSetMember);
+function hasWholeMember(view: CandidateView): boolean {
   // A term opens with an entry, so a member whose log is empty proves nothing.
   const isWhole = ({ standing }: OtherReplica) => standing?.kind === "standing" && standing.last.index > 0;
-  const isHeard = ({ standing }: OtherReplica) => hasLog(standing) || standing?.kind === "absent";
-  return isComplete(view) || members.some(isWhole) || members.every(isHeard);
+  return isComplete(view) || view.others.some((other) => other.isSetMember && isWhole(other));
 }
 
 /**
@@ -118,24 +133,30 @@ function hasHeardSet(view: CandidateView): boolean {
  * One of a later term may make it cut a slot's entries, and so a part of a transaction.
  */
 function mayFetch(view: CandidateView, other: OtherReplica, last: LogPosition): boolean {
-  if (!hasSet(view) || view.acceptsLoss) return true;
+  if (!hasSet(view) || view.acceptsLoss || needsEveryLog(view)) return true;
   if (other.isSetMember) return last.term === view.last.term || !isComplete(view);
   // After a restore of metadata, two leaders may have used one term. The manager then leaps the term, and drops one of them.
   return last.term === view.last.term && view.term - last.term < MIN_TERM_LEAP;
 }
 
 function hasHeardEnough(view: CandidateView): boolean {
-  if (hasSet(view)) return hasHeardSet(view);
-  const { minInSync } = view;
-  const others = view.others.filter(({ isJoining }) => !isJoining);
-  if (minInSync === 0 || others.every(({ standing }) => isFinal(standing))) return true;
-  const unheard = others.filter(({ standing, isLearner }) => isLearner || standing?.kind !== "standing");
-  return unheard.length + (view.isSuspect ? 1 : 0) <= minInSync;
+  const { minInSync, others } = view;
+  if (needsEveryLog(view)) return others.every(isHeard);
+  if (hasSet(view)) return hasWholeMember(view) || others.filter(({ isSetMember }) => isSetMember).every(isHeard);
+  if (minInSync === 0 || others.every(({ standing, isJoining }) => isJoining || isFinal(standing))) return true;
+  return countUnheard(view) <= minInSync;
+}
+
+/** Counts the replicas that prove nothing about the acknowledged writes. That can include the candidate. */
+function countUnheard({ others, isSuspect }: CandidateView): number {
+  const counted = others.filter(({ isJoining }) => !isJoining);
+  const unheard = counted.filter(({ standing, isLearner }) => isLearner || standing?.kind !== "standing");
+  return unheard.length + (isSuspect ? 1 : 0);
 }
 
 /** Whether the replica's log can be fetched. */
 function hasLog(standing: Standing | undefined): boolean {
-  return standing?.kind === "standing" || standing?.kind === "suspect";
+  return standing?.kind === "standing" || standing?.kind === "suspect" || standing?.kind === "restored";
 }
 
 /** Whether a log that ends at `a` is more up to date than a log that ends at `b`. */

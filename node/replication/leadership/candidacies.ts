@@ -7,7 +7,7 @@
  * 1. A candidate follows only the replica that it fetches from.
  * 2. If a manager assigned the term, a candidate waits at most WAIT_MS for an unreachable replica, so that one node cannot keep
  *    the slot down. Entries that only that replica had are lost. Its node saves them as lost writes when it returns.
- *    A candidate waits on if those entries may include writes that its table has promised to keep.
+ *    A candidate waits on if those entries may include writes that its table has promised to keep, or if a volume was restored.
  * 3. If no manager assigned the term, a candidate leads only after every other replica has durably promised the term.
  */
 
@@ -15,12 +15,19 @@ import { assert, present } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
-import type { UsedTerm } from "../../meta/api/manager-api.ts";
+import type { RestoreWait, UsedTerm } from "../../meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../meta/ids.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type { AskedSlot, Standing } from "../../wire/replication/positions.ts";
 import { slotKey } from "../channel.ts";
-import { decideCandidacy, highestTermOf, isComplete } from "../core/candidacy.ts";
+import {
+  type CandidateView,
+  decideCandidacy,
+  highestTermOf,
+  isComplete,
+  isHeard,
+  needsEveryLog,
+} from "../core/candidacy.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
 import type { ReplicationFollower } from "../streams/follower.ts";
 import type { PositionClient } from "./position-client.ts";
@@ -34,6 +41,8 @@ export interface CandidaciesDeps {
   readonly hasLeft: (node: NodeId) => boolean;
   /** Whether the candidate's log may have lost acknowledged writes. */
   readonly isSuspect: (wanted: WantedReplica, log: ReplicaLog) => boolean;
+  /** Whether the replica's volume was restored from a snapshot, and it has not caught up since. */
+  readonly isRestored: (replica: ReplicaId) => boolean;
   /** Called when at least one candidate has become ready to lead. `termOf` returns a term for each that is ready. */
   readonly onMayLead: () => void;
 }
@@ -144,6 +153,18 @@ export class Candidacies {
       .map(({ log, term, others }) => [log.replica, term, highestTermOf(log.term, others)]);
   }
 
+  /** Returns the candidates that are past their deadline and, because a volume was restored, still wait for other replicas. */
+  listRestoreWaits(): RestoreWait[] {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const waits: RestoreWait[] = [];
+    for (const candidate of this.#candidates.values()) {
+      if (nowMs < candidate.untilMs || !needsEveryLog(this.#viewOf(candidate))) continue;
+      const nodes = candidate.others.flatMap((other) => (isHeard(other) ? [] : other.node));
+      if (nodes.length > 0) waits.push([candidate.log.replica, nodes]);
+    }
+    return waits;
+  }
+
   /** Ends all candidacies that are not in `requests`. Resolves when they have stopped using their logs. */
   async retain(requests: readonly CandidacyRequest[]): Promise<void> {
     const kept = new Set<Candidate>();
@@ -251,33 +272,12 @@ export class Candidacies {
 
   #decide(candidate: Candidate): void {
     if (candidate.isGone || candidate.state !== "asking") return;
-    const { clock, positions } = this.#deps;
-    const { wanted, log, term, needsAll } = candidate;
-    const nowMs = clock.monotonicMs();
+    const { log, term, needsAll } = candidate;
+    const nowMs = this.#deps.clock.monotonicMs();
     if (needsAll && nowMs < this.#startedMs + MANAGER_WAIT_MS) return;
     for (const other of candidate.others) this.#ask(candidate, other, nowMs);
     candidate.wasEmpty ||= log.last.index === 0 && candidate.others.some(hasMembersLog);
-    const step = decideCandidacy({
-      term,
-      needsAll,
-      seenTerm: log.term,
-      last: log.last,
-      minInSync: minInSyncOf(wanted),
-      isSuspect: this.#isSuspect(candidate),
-      isSetMember: wanted.isSetMember,
-      acceptsLoss: wanted.acceptsLoss,
-      others: candidate.others.map((other) => ({
-        node: other.node,
-        standing: other.standing,
-        isGivenUp: other.isGivenUp,
-        isLearner: other.isLearner,
-        isJoining: other.isJoining,
-        isSetMember: other.isSetMember,
-        isAwaited:
-          !this.#deps.hasLeft(other.node) &&
-          nowMs < (positions.isLinked(other.node) ? candidate.untilMs : candidate.unlinkedUntilMs),
-      })),
-    });
+    const step = decideCandidacy(this.#viewOf(candidate));
     switch (step.kind) {
       case "wait":
         return;
@@ -301,6 +301,34 @@ export class Candidacies {
     }
   }
 
+  #viewOf(candidate: Candidate): CandidateView {
+    const { clock, positions } = this.#deps;
+    const { wanted, log, term, needsAll } = candidate;
+    const nowMs = clock.monotonicMs();
+    return {
+      term,
+      needsAll,
+      seenTerm: log.term,
+      last: log.last,
+      minInSync: minInSyncOf(wanted),
+      isSuspect: this.#isSuspect(candidate),
+      isRestored: this.#deps.isRestored(log.replica),
+      isSetMember: wanted.isSetMember,
+      acceptsLoss: wanted.acceptsLoss,
+      others: candidate.others.map((other) => ({
+        node: other.node,
+        standing: other.standing,
+        isGivenUp: other.isGivenUp,
+        isLearner: other.isLearner,
+        isJoining: other.isJoining,
+        isSetMember: other.isSetMember,
+        isAwaited:
+          !this.#deps.hasLeft(other.node) &&
+          nowMs < (positions.isLinked(other.node) ? candidate.untilMs : candidate.unlinkedUntilMs),
+      })),
+    };
+  }
+
   /** Asks a replica for its position, once for each term and link. An inconclusive answer is requested again after `ASK_AGAIN_MS`. */
   #ask(candidate: Candidate, other: Other, nowMs: number): void {
     const { log, term, needsAll } = candidate;
@@ -317,7 +345,7 @@ export class Candidacies {
   }
 
   #fetch(candidate: Candidate, node: NodeId): void {
-    const { log, term } = candidate;
+    const { wanted, log, term } = candidate;
     const other = present(
       candidate.others.find((one) => one.node === node),
       "the source of a fetch",
@@ -331,7 +359,8 @@ export class Candidacies {
     candidate.state = "fetching";
     candidate.fetch = { other, stalledSinceMs: this.#deps.clock.monotonicMs(), index: log.last.index };
     this.#occupy(candidate, async () => {
-      log.becomeFollower(log.term);
+      // The fetch may cut this log. Its term must show by then whether the slot's term has leapt (shard/replica/lost-tail.ts).
+      log.becomeFollower(Math.max(log.term, wanted.term - 1));
       await this.#deps.follower.follow(log, term, { node, isFetch: true });
     });
     this.#poll();
@@ -378,6 +407,7 @@ export class Candidacies {
   /** Whether the entries that only `other` has may include writes that the table has promised to keep. */
   #mayHaveKeptWrites(candidate: Candidate, other: Other): boolean {
     const { wanted } = candidate;
+    if (needsEveryLog(this.#viewOf(candidate))) return true;
     if (!wanted.hasSetMembers) return minInSyncOf(wanted) > 0;
     return other.isSetMember && !isComplete({ ...wanted, isSuspect: this.#isSuspect(candidate) });
   }
@@ -476,11 +506,13 @@ export class Candidacies {
 
 /**
  * Updates the stored answer of a replica after all its entries were fetched, so that it ends at `last`.
- * A suspect replica stays suspect.
+ * A suspect or restored replica stays so.
  * Returns undefined if a reconnect has discarded the answer. The candidate then waits for a new one.
  */
 function afterFetch(standing: Standing | undefined, last: Standing["last"]): Standing | undefined {
-  return standing && { kind: standing.kind === "suspect" ? "suspect" : "standing", term: standing.term, last };
+  if (standing === undefined) return undefined;
+  const { kind, term } = standing;
+  return { kind: kind === "suspect" || kind === "restored" ? kind : "standing", term, last };
 }
 
 /** Returns a key made of the candidate's table and the node that it fetches from. */

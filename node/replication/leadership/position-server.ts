@@ -13,6 +13,7 @@
 import { nextTurn } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
+import { hasTransition } from "../../base/transitions.ts";
 import { type NodeId, type ReplicaId, type TableId, tableId } from "../../meta/ids.ts";
 import { isBarred } from "../../meta/lease-rules.ts";
 import type { TopologySource } from "../../meta/topology/source.ts";
@@ -31,6 +32,8 @@ export interface PositionServerDeps {
   readonly source: TopologySource;
   readonly logger: Logger;
   readonly isSuspect: (replica: ReplicaId) => boolean;
+  /** Whether the replica's volume was restored, and it has not caught up since. Undefined stands for a replica that is not here yet. */
+  readonly isRestored: (replica: ReplicaId | undefined) => boolean;
   /** Called after promises were made, because the local replicas may now have to follow other leaders. */
   readonly onPromised: () => void;
 }
@@ -120,12 +123,12 @@ export class PositionServer {
       const log = this.#deps.host.find(tableId(asked.table), asked.slot);
       const { table, slot } = asked;
       if (log === undefined) {
-        standings.push({ table, slot, kind: "absent", term: 0, last: NO_POSITION });
+        const kind = !refused.has(asked) && this.#showsRestored(undefined) ? "restored" : "absent";
+        standings.push({ table, slot, kind, term: 0, last: NO_POSITION });
         continue;
       }
       const isWithheld = tornTables.includes(log.table) && needsSnapshot(asked, log);
-      const usual = this.#kindOf(log, refused.has(asked), isWithheld);
-      const kind = usual === "standing" && this.#deps.isSuspect(log.replica) ? "suspect" : usual;
+      const kind = this.#kindOf(log, refused.has(asked), isWithheld);
       const { term, last } = log;
       if (kind !== "standing" || term > asked.term || last.index !== asked.last.index || last.crc !== asked.last.crc) {
         standings.push({ table, slot, kind, term, last });
@@ -137,7 +140,14 @@ export class PositionServer {
   #kindOf(log: ReplicaLog, isRefused: boolean, isWithheld: boolean): StandingKind {
     if (log.role === "leader") return "leading";
     if (isRefused) return "refusing";
-    return isWithheld || this.#deps.follower.isCopying(log.table, log.slot) ? "copying" : "standing";
+    if (isWithheld || this.#deps.follower.isCopying(log.table, log.slot)) return "copying";
+    if (this.#showsRestored(log.replica)) return "restored";
+    return this.#deps.isSuspect(log.replica) ? "suspect" : "standing";
+  }
+
+  #showsRestored(replica: ReplicaId | undefined): boolean {
+    const topology = this.#deps.source.current();
+    return this.#deps.isRestored(replica) && topology !== undefined && hasTransition(topology, "restoredStanding");
   }
 
   /**

@@ -2,11 +2,14 @@
  * Tracks the suspect replicas. Their logs may lack entries that they acknowledged,
  * because the node did not stop cleanly (binlog/sync-mark.ts).
  * Only synchronous tables and those with `minInSyncReplicas` rely on those acknowledgements, so only their replicas are tracked.
+ * On a volume that was restored from a snapshot, they may lack synced entries too. They are then also *restored*, and those of all
+ * tables are tracked, except consistent ones (consensus/abstentions.ts).
  *
  * Invariants
  * 1. A replica stays suspect until it has led, or has caught up with a leader. That must happen in the slot's current term or a
  *    later one, according to a topology that a manager has confirmed since the restart.
  * 2. The mark on disk is cleared only when no replica is suspect, so the suspicion survives another restart.
+ * 3. The file `restored` stays until no replica is suspect, and the entries that they have fetched are synced.
  */
 
 import { type Clock, every, type Timer } from "../../base/clock.ts";
@@ -29,7 +32,7 @@ export interface SuspectReplicasDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly source: TopologySource;
-  readonly host: ReplicaFinder & Pick<ReplicaHost, "history">;
+  readonly host: ReplicaFinder & Pick<ReplicaHost, "history" | "logSync">;
   readonly follower: Pick<ReplicationFollower, "streamOf">;
   readonly manager: Pick<ManagerPort, "keptAtStart">;
   /** The mark on disk that shows whether logs may have lost unsynced entries. If absent, no log is suspect. */
@@ -44,20 +47,24 @@ export class SuspectReplicas {
   #suspects = new Map<ReplicaId, WantedReplica>();
   #topology: Topology | undefined;
   #timer: Timer | undefined;
+  #isRestored: boolean;
 
   constructor(deps: SuspectReplicasDeps) {
     this.#deps = deps;
+    this.#isRestored = deps.host.history.isRestored;
   }
 
   start(): void {
-    const { syncMark, clock, logger } = this.#deps;
-    if (!syncMark?.isSuspect) return;
+    const { clock, logger } = this.#deps;
+    if (!this.#hasDoubts) return;
     this.#timer = every(clock, POLL_MS, () => this.#poll());
     const replicas = this.#current().size;
     if (replicas === 0) return;
     logger.warn(
       { replicas },
-      "the node did not stop cleanly, so its log may lack unsynced entries: its followers cannot take over until they have caught up",
+      this.#isRestored
+        ? "the volume was restored: its replicas lead only after they have fetched the later writes from the other replicas"
+        : "the node did not stop cleanly, so its log may lack unsynced entries: its followers cannot take over until they have caught up",
     );
   }
 
@@ -69,6 +76,11 @@ export class SuspectReplicas {
     return this.#current().has(replica);
   }
 
+  /** @param replica undefined for a replica that this node has not created yet. The volume may have had it after the snapshot. */
+  isRestored(replica: ReplicaId | undefined): boolean {
+    return this.#isRestored && (replica === undefined || this.has(replica));
+  }
+
   /**
    * Like `has`, for a replica that is about to lead. A synchronous leader syncs each write before it acknowledges it.
    * So its log is whole if it has an entry of its own term as leader, and the managers have named no other leader since.
@@ -78,20 +90,24 @@ export class SuspectReplicas {
     const before = this.#deps.manager.keptAtStart?.assignments.get(table)?.[slot];
     const leader = before?.replicas[before.leader];
     const hasLed = leader?.id === replica && leader.isSetMember && before?.term === last.term;
-    return !(hasLed && term <= last.term + 1 && this.#deps.source.isConfirmed && !this.#deps.host.history.isRestored);
+    return !(hasLed && term <= last.term + 1 && this.#deps.source.isConfirmed && !this.#isRestored);
   }
 
   list(): ReplicaId[] {
     return [...this.#current().keys()];
   }
 
+  get #hasDoubts(): boolean {
+    return this.#isRestored || this.#deps.syncMark?.isSuspect === true;
+  }
+
   #current(): ReadonlyMap<ReplicaId, WantedReplica> {
-    const { source, self, syncMark } = this.#deps;
+    const { source, self } = this.#deps;
     const topology = source.current();
-    if (syncMark?.isSuspect && topology !== undefined && topology !== this.#topology) {
+    if (this.#hasDoubts && topology !== undefined && topology !== this.#topology) {
       const suspects = wantedReplicas(topology, self).filter(
-        ({ replica, isConfirming, minInSyncReplicas }) =>
-          (isConfirming || minInSyncReplicas > 0) && !this.#cleared.has(replica),
+        ({ replica, isConfirming, minInSyncReplicas, isConsistent }) =>
+          (isConfirming || minInSyncReplicas > 0 || (this.#isRestored && !isConsistent)) && !this.#cleared.has(replica),
       );
       this.#topology = topology;
       this.#suspects = new Map(suspects.map((one) => [one.replica, one]));
@@ -100,7 +116,7 @@ export class SuspectReplicas {
   }
 
   #poll(): void {
-    const { source, syncMark } = this.#deps;
+    const { source, syncMark, host, logger } = this.#deps;
     for (const [replica, wanted] of this.#current()) {
       const term = this.#findCaughtUpTerm(wanted);
       if (term !== undefined) this.#caughtUpTerms.set(replica, term);
@@ -113,6 +129,13 @@ export class SuspectReplicas {
     if (!source.isConfirmed || this.#suspects.size > 0) return;
     syncMark?.clearSuspicion();
     this.stop();
+    if (!this.#isRestored) return;
+    this.#isRestored = false;
+    // The rejection can be ignored, because a failed sync stops the node anyway.
+    host.logSync.sync().then(
+      () => host.history.setLoss("entries", false, logger),
+      () => undefined,
+    );
   }
 
   #findCaughtUpTerm({ table, slot, replica }: WantedReplica): number | undefined {

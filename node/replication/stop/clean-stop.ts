@@ -66,6 +66,8 @@ export interface CleanStopDeps {
   readonly manager: Pick<ManagerPort, "heartbeatNow">;
   /** Whether the replica's log may have lost acknowledged writes. */
   readonly isSuspect?: (replica: ReplicaId) => boolean;
+  /** Whether the replica's volume was restored from a snapshot, and it has not caught up since. */
+  readonly isRestored?: (replica: ReplicaId) => boolean;
   /** Called when this node announces its stop. */
   readonly onAnnounced?: () => void;
   /** Called when a peer has announced its stop. */
@@ -181,7 +183,7 @@ export class CleanStop {
     }
     this.#whole = this.#listReplicas().filter(({ table, slot, replica, hasSetMembers }) => {
       // A stop record lets a follower outside the in-sync set take over, so it must not come from a log that lacks writes.
-      if (hasSetMembers && this.#deps.isSuspect?.(replica)) return false;
+      if ((hasSetMembers && this.#deps.isSuspect?.(replica)) || this.#deps.isRestored?.(replica)) return false;
       const log = host.find(table, slot);
       return log !== undefined && !follower.gate.isTorn(log);
     });

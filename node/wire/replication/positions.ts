@@ -46,6 +46,8 @@ const STANDING_KIND = oneOf("standing of a replica", [
   "refusing",
   // Like `standing`, but the replica's log may have lost acknowledged entries.
   "suspect",
+  // Like `suspect`, but the replica's volume was restored from a snapshot, so it may have lost synced entries too.
+  "restored",
 ]);
 export type StandingKind = ValueOf<typeof STANDING_KIND>;
 

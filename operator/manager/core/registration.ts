@@ -15,6 +15,7 @@ import type { NodeId, ReplicaId } from "../../../node/meta/ids.ts";
 import { MIN_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { MAX_NODES } from "../../../node/meta/schemas.ts";
 import type { SlotAssignment, TopologyNode } from "../../../node/meta/topology/topology.ts";
+import { TERM_LEAP } from "../consensus/core/majorities.ts";
 import { isBeingReplaced } from "../replacement/core/replacement-marks.ts";
 import { lacksVolume } from "./adopted-nodes.ts";
 import { type ClusterState, type NodeRecord, withEntry } from "./cluster-state.ts";
@@ -105,17 +106,19 @@ function findNamesake(state: ClusterState, request: RegisterRequest): TopologyNo
 
 /**
  * Gives a new term to every slot that the registering node leads, because a restarted node must not lead in its old term.
+ * The term leaps if its volume was restored, so that a replica saves any entries that it must cut (node/shard/replica/lost-tail.ts).
  * Returns the same state if this process of the node has registered before.
  */
 export function raiseTerms(state: ClusterState, request: RegisterRequest): ClusterState {
   if (state.nodes.get(request.nodeId)?.startId === request.startId) return state;
   const reported = new Map<ReplicaId, number>(request.replicas.map(([id, term]) => [id, term]));
+  const step = request.isRestored ? TERM_LEAP : 1;
   const assignments = new Map(state.assignments);
   for (const [table, slots] of state.assignments) {
     if (slots.some((slot) => leadsSlot(slot, request.nodeId))) {
       assignments.set(
         table,
-        slots.map((slot) => (leadsSlot(slot, request.nodeId) ? withNewTerm(slot, reported) : slot)),
+        slots.map((slot) => (leadsSlot(slot, request.nodeId) ? withNewTerm(slot, reported, step) : slot)),
       );
     }
   }
@@ -155,9 +158,9 @@ function leadsSlot(slot: SlotAssignment, node: NodeId): boolean {
  * Raises the slot's term above both the stored term and the term that its leader reported.
  * The leader may have raised its own term while the managers were down.
  */
-function withNewTerm(slot: SlotAssignment, reported: ReadonlyMap<ReplicaId, number>): SlotAssignment {
+function withNewTerm(slot: SlotAssignment, reported: ReadonlyMap<ReplicaId, number>, step = 1): SlotAssignment {
   const leader = slot.replicas[slot.leader];
-  return { ...slot, term: Math.max(slot.term, leader ? (reported.get(leader.id) ?? 0) : 0) + 1 };
+  return { ...slot, term: Math.max(slot.term, leader ? (reported.get(leader.id) ?? 0) : 0) + step };
 }
 
 /**

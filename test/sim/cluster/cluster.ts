@@ -273,10 +273,10 @@ export class Cluster {
   }
 
   /** Sends an order with `--accept-data-loss`. The final checks then excuse the loss of any earlier write. */
-  orderWithLoss(path: string): void {
+  orderWithLoss(path: string, to?: string): void {
     this.#acceptedLossMs = this.world.nowMs;
     this.world.count("losses accepted");
-    this.managers.order("POST", path, { acceptsDataLoss: true });
+    this.managers.order("POST", path, { acceptsDataLoss: true, to });
   }
 
   #findUnsettled(): string | undefined {

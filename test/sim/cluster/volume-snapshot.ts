@@ -28,7 +28,10 @@ async function copyDisk({ files, store }: TestDisk): Promise<TestDisk> {
       isEntrySynced: true,
     });
   for (const directory of files.directories) copy.files.directories.add(directory);
-  const entries = await store.iterate(ALL_KEYS).next(Number.POSITIVE_INFINITY);
+  // The store of a stopped node is closed.
+  const source = store.copy();
+  await source.open();
+  const entries = await source.iterate(ALL_KEYS).next(Number.POSITIVE_INFINITY);
   await copy.store.open();
   const batch = copy.store.newBatch();
   for (const { key, value } of entries) batch.put(key, value);

@@ -44,6 +44,8 @@ export interface NodeReport {
   readonly promises: ReadonlyMap<NodeId, number>;
   /** The node's replicas whose logs may have lost acknowledged writes in a power cut. See HeartbeatRequest. */
   readonly suspectReplicas?: ReadonlySet<ReplicaId> | undefined;
+  /** The nodes that each of this node's leaders must hear before it serves, because a volume was restored. */
+  readonly restoreWaits?: ReadonlyMap<ReplicaId, readonly NodeId[]> | undefined;
   /**
    * The followers on this node that have lost the link to their leader, but none of their data.
    * Each still has every write for which it counted towards `minInSyncReplicas`.

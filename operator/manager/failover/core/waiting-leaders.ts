@@ -1,7 +1,8 @@
 /**
  * Builds the findings for leaders that are running but do not serve yet. Pure.
  * In a table with `minInSyncReplicas`, a replica that is down may hold the only copy of an acknowledged write.
- * A new leader then waits for that replica (node/replication/core/candidacy.ts). For slots with set members, see in-sync/core/set-findings.ts.
+ * A new leader then waits for that replica (node/replication/core/candidacy.ts). For slots with set members, and after the restore of a volume,
+ * see in-sync/core/set-findings.ts.
  */
 
 import { countOf } from "../../../../node/base/text/count-of.ts";
@@ -15,6 +16,7 @@ import { joinNames } from "../../../diagnosis/wording.ts";
 import { type ClusterState, memberIds } from "../../core/cluster-state.ts";
 import { leaderNodeOf } from "../../core/slot-changes.ts";
 import { isLed } from "../../core/status.ts";
+import { listRestoreWaits } from "../../in-sync/core/leader-waits.ts";
 import type { NodeReports } from "./leases.ts";
 
 /** Whether the replica's log may have lost acknowledged entries when its machine went down. */
@@ -50,6 +52,7 @@ export function explainWaitingLeaders(state: ClusterState, reports: NodeReports)
 function isWaiting(slot: SlotAssignment, minInSync: number, reports: NodeReports): boolean {
   const leader = leaderNodeOf(slot);
   if (leader === undefined || !reports.isAlive(leader) || slot.acceptsLoss || isLed(slot, reports)) return false;
+  if (listRestoreWaits(slot, reports).length > 0) return false;
   const counted = slot.replicas.filter(({ id }) => id !== joiningOf(slot));
   const isDown = ({ node }: Replica) => !reports.isAlive(node);
   const unproven = counted.filter((replica) => isDown(replica) || replica.isLearner || isSuspect(replica, reports));

@@ -1,5 +1,6 @@
 /**
  * Builds the findings for slots that wait because no set member with every acknowledged write is left. Pure.
+ * That includes the slots of any table whose leader waits for other replicas after the restore of a volume.
  * A slot whose leader is merely down has the finding of its blocked failover instead (failover/core/failover.ts).
  */
 
@@ -17,11 +18,16 @@ import { commonNodes, groupSlots } from "../../core/together.ts";
 import { type CompletenessView, findCompleteInSet } from "../../failover/core/complete-followers.ts";
 import { formerLeaderOf } from "../../failover/core/failover.ts";
 import { isLost } from "../../failover/core/lost-slots.ts";
+import { listRestoreWaits } from "./leader-waits.ts";
 import { isCompleteMember } from "./promotion.ts";
 
 export function explainWaitingSets(state: ClusterState, view: CompletenessView): Finding[] {
-  const unled = findSlots(state, (slot) => slot.consensus === undefined && hasSetMembers(slot) && !isLed(slot, view));
-  const suspect = unled.filter(({ slot }) => awaitsMember(state, slot, view));
+  const isAfterRestore = (slot: SlotAssignment) => listRestoreWaits(slot, view).length > 0;
+  const unled = findSlots(
+    state,
+    (slot) => slot.consensus === undefined && (hasSetMembers(slot) || isAfterRestore(slot)) && !isLed(slot, view),
+  );
+  const suspect = unled.filter(({ slot }) => isAfterRestore(slot) || awaitsMember(state, slot, view));
   const leaderless = unled.filter(({ slot }) => slot.leader < 0 && !isLost(state, slot, view));
   const stuck = groupSlots(state, leaderless)
     .filter((group) => commonNodes(group, ({ slot }) => findCompleteInSet(state, slot, view)).length === 0)
@@ -47,16 +53,16 @@ function explain(
 ): Finding {
   const nameOf = (one: NodeId) => state.nodes.get(one)?.node.name ?? one;
   const members = slots.flatMap(({ slot }) => slot.replicas.filter(({ isSetMember }) => isSetMember));
-  const missing = [...new Set(members.map((one) => one.node))].filter(
-    (one) => isRetired(state, one) || !view.isAlive(one),
-  );
+  const unheard = slots.flatMap(({ slot }) => listRestoreWaits(slot, view));
+  const gone = members.map((one) => one.node).filter((one) => isRetired(state, one) || !view.isAlive(one));
+  const missing = [...new Set([...gone, ...unheard])];
   const down = missing.filter((one) => !isRetired(state, one)).map(nameOf);
   const holders = missing.map((one) => `${nameOf(one)}${isRetired(state, one) ? " (retired)" : ""}`);
   const name = nameOf(node);
   const force = `run \`pika failover ${isRetired(state, node) ? node : `${name} --to ${name}`} --accept-data-loss\``;
   return makeFinding("NoFailoverCandidate", {
     title: down.length > 0 ? `Slots of ${name} wait for ${joinNames(down)}` : `Slots of ${name} may have lost writes`,
-    text: `${countOf(slots.length, "slot")} of ${name} cannot be served, because the last writes may exist only on ${holders.join(", ")}`,
+    text: `${countOf(slots.length, "slot")} of ${name} cannot be served, because ${unheard.length > 0 ? "a volume was restored, and " : ""}the last writes may exist only on ${holders.join(", ")}`,
     remedy: down.length > 0 ? `bring ${joinNames(down)} back, or ${force}` : `to go on without those writes, ${force}`,
     nodes: [...new Set([name, ...down])],
     tables: [...new Set(slots.flatMap(({ table }) => state.tables.get(table)?.table.name ?? []))],

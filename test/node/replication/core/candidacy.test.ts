@@ -245,3 +245,28 @@ describe("a candidate in a slot with set members", () => {
     });
   });
 });
+
+describe("after the restore of a volume", () => {
+  const [WAIT, LEAD, FETCH] = [{ kind: "wait" }, { kind: "lead" }, { kind: "fetch", node: A }];
+  const silent = other(undefined, { node: B, isAwaited: false });
+  const later = other(standing(4, 8));
+  const member = (kind: StandingKind) => other(standing(3, 10, { kind }), { node: B, isSetMember: true });
+  const suspect = { last: at(3, 10), isSuspect: true, isSetMember: true };
+  const restored = { ...suspect, isRestored: true };
+  const asynchronous = { ...restored, isSetMember: false };
+
+  it.each<[string, Partial<CandidateView>, OtherReplica[], object]>([
+    ["the only member waits for a replica that is out", restored, [later, silent], WAIT],
+    ["it waits for one that is copying", restored, [other(standing(4, 8, { kind: "copying" }))], WAIT],
+    ["it fetches a later term's log from a replica that is out", restored, [later, member("suspect")], FETCH],
+    ["a member that is not suspect is enough", restored, [member("standing"), { ...silent, node: A }], LEAD],
+    ["a user ends the wait by accepting data loss", { ...restored, acceptsLoss: true }, [silent], LEAD],
+    ["a suspect member waits if another is restored", suspect, [member("restored"), { ...silent, node: A }], WAIT],
+    ["a suspect member then fetches from a replica that is out", suspect, [later, member("restored")], FETCH],
+    ["a member that is not suspect does not wait", { ...suspect, isSuspect: false }, [member("restored"), later], LEAD],
+    ["an asynchronous candidate waits for all replicas", asynchronous, [later, silent], WAIT],
+    ["it needs only those that prove minInSyncReplicas", { ...asynchronous, minInSync: 2 }, [later, silent], FETCH],
+  ])("%s", (_, view, others, expected) => {
+    expect(decide(others, view)).toEqual(expected);
+  });
+});

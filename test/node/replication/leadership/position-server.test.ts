@@ -1,6 +1,7 @@
 import { beforeEach, expect, it } from "vitest";
 import { silentLogger } from "../../../../node/base/log.ts";
 import { type ReplicaId, replicaId, tableId } from "../../../../node/meta/ids.ts";
+import { MAX_FEATURE_LEVEL, MIN_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import type { Topology, TopologyTable } from "../../../../node/meta/topology/topology.ts";
 import { PositionServer } from "../../../../node/replication/leadership/position-server.ts";
 import { ReplicationFollower } from "../../../../node/replication/streams/follower.ts";
@@ -38,12 +39,14 @@ let server: PositionServer;
 let channel: TestChannel;
 let promisedCount: number;
 let isSuspect: boolean;
+let isRestored: boolean;
 let machine: ReplicaMachine;
 let follower: ReplicationFollower;
 
 beforeEach(async () => {
   promisedCount = 0;
   isSuspect = false;
+  isRestored = false;
   machine = await ReplicaMachine.withReplicas(1, OWN);
   replica = machine.replica(0);
   topology = ledBy(CANDIDATE, 9);
@@ -65,6 +68,7 @@ beforeEach(async () => {
     },
     logger,
     isSuspect: () => isSuspect,
+    isRestored: () => isRestored,
     onPromised: () => promisedCount++,
   });
   channel = new TestChannel();
@@ -101,6 +105,19 @@ it("a suspect replica is reported even if its position equals the candidate's", 
   isSuspect = true;
   expect(await ask(asked(5), false)).toMatchObject({ slots: [{ kind: "suspect" }] });
 });
+
+it.each([
+  [MAX_FEATURE_LEVEL, ["restored", "restored"]],
+  [MIN_FEATURE_LEVEL, ["suspect", "absent"]],
+])(
+  "at level %i, a restored volume answers %j for a replica that it has and one that it lacks",
+  async (level, kinds) => {
+    [isSuspect, isRestored] = [true, true];
+    topology = { ...topology, featureLevel: level };
+    const answers = [await ask(asked(5), false), await ask({ ...asked(5), slot: 1 }, false)];
+    expect(answers).toMatchObject(kinds.map((kind) => ({ slots: [{ kind }] })));
+  },
+);
 
 it("the reported position includes entries appended in the current tick", async () => {
   const entries = await makeEntries(4, 1);

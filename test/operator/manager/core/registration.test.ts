@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { MAX_NODES } from "../../../../node/meta/schemas.ts";
 import type { SlotAssignment } from "../../../../node/meta/topology/topology.ts";
+import { MIN_TERM_LEAP } from "../../../../node/meta/topology/voters.ts";
 import type { ClusterState } from "../../../../operator/manager/core/cluster-state.ts";
 import { planState } from "../../../../operator/manager/core/plan.ts";
 import {
@@ -36,6 +37,12 @@ describe("registration", () => {
     // The start is recorded after the terms are raised. If the manager dies in between, the next one raises the terms again.
     expect(raiseTerms(raised, request)).not.toBe(raised);
     expect(raiseTerms(recordStart(raised, request), request).assignments).toBe(raised.assignments);
+  });
+
+  test("leaps the terms of a node whose volume was restored, so that other replicas save the writes that it lacks", () => {
+    const raised = raiseTerms(state, registerRequest(0, { startId: "6".repeat(32), isRestored: true }));
+    const hasLeapt = slotsOf(raised).map(({ term }) => term > MIN_TERM_LEAP);
+    expect(hasLeapt).toEqual(slotsOf(state).map((slot) => leads(slot, 0)));
   });
 
   test("assigns a higher term if a leader reports that its term was already used, and ignores a repeat of that report", () => {

@@ -81,6 +81,18 @@ export const SYNCHRONOUS_MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: UNSAFE,
     story: "synchronous/unsyncedSuccessor",
   },
+  "lead-restored-as-suspect": {
+    file: "node/replication/leadership/candidacies.ts",
+    edits: [["isRestored: this.#deps.isRestored(log.replica),", ""]],
+    foundBy: UNSAFE,
+    story: "synchronous/restoredVolume",
+  },
+  "admit-restored-without-manager": {
+    file: "node/member/manager-agent.ts",
+    edits: [["this.isConfirmed || !this.#deps.report.isRestored?.()", "true"]],
+    foundBy: UNSAFE,
+    story: "synchronous/restoredVolume",
+  },
   "drop-before-sync": {
     file: "node/replication/in-sync/set-changes.ts",
     edits: [[" && slot.isInheritanceSynced", ""]],

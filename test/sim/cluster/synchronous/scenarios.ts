@@ -29,6 +29,7 @@ import {
   transactionBehindCut,
   unsyncedSuccessor,
 } from "./set-stories.ts";
+import { restoredVolume, restoredVolumeAlone, shapeOfRestore } from "./volume-stories.ts";
 
 /** `course` counts the runs of one story, so that they cycle through its variants. */
 type Story = (cluster: Cluster, course: number) => Promise<void>;
@@ -63,6 +64,8 @@ const STORIES = new Map<Story, (nodes: number, course: number) => Partial<Shape>
   // With small segments, a clean stop may leave no write in the log.
   [damagedDisk, () => ({ planeOptions: { segmentBytes: 1024 * 1024 } })],
   [damagedLastCopy, (_, course) => (course % 3 === 0 ? ONE_NODE : { replicas: 2 })],
+  [restoredVolume, shapeOfRestore],
+  [restoredVolumeAlone, shapeOfRestore],
   [lateAfterRestore, () => ({ nodes: 3, replicas: 3, leaders: "Together" })],
   [restoredLastMember, (nodes) => ({ ...withWitness(nodes), leaders: "Together" })],
 ]);
