@@ -231,6 +231,8 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
 
   // Reads from a snapshot
   "read a snapshot of their key": ["reply-part: LIMITS.short.bytes", "reply-part: LIMITS.short.count"],
+  "the keys of one moment": ["snapshot-keys: MAX_CHANGED_BYTES", "key-snapshot: ENTRY_BYTES"],
+  "makes it start again": ["split: MAX_SNAPSHOTS"],
 
   // Writes with large arguments
   "The last step commits": ["LONG_WRITE_BYTES", "LONG_WRITE_ARGUMENTS"],

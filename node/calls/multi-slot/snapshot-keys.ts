@@ -6,8 +6,7 @@
 import type { Argv } from "../../base/argv.ts";
 import { isPauseDue, type Steps } from "../../base/steps.ts";
 import { findBulks, KeyList, sortKeysReply } from "../../commands/keys/key-list.ts";
-import { textOf } from "../../commands/keys/key-search.ts";
-import { matchesGlob } from "../../datatypes/glob.ts";
+import { isListedBy, textOf } from "../../commands/keys/key-search.ts";
 import { KeySnapshot } from "../../engine/transactions/key-snapshot.ts";
 import { isErrorReply, lineEnd } from "../../resp/reply-scan.ts";
 import type { CallWorld } from "../call-world.ts";
@@ -28,9 +27,8 @@ export async function readKeysAtOneMoment(
 ): Promise<Buffer> {
   const executors = slots.flatMap((slot) => local.findServing(table.id, slot) ?? []);
   if (executors.length < slots.length) return REFUSED;
-  const pattern = { buf: argv.buf, start: argv.start(1), end: argv.end(1) };
   const maxBytes = Math.min(MAX_CHANGED_BYTES, memory.maxReplyBytes);
-  const snapshot = new KeySnapshot(argv.database, (key) => matchesGlob(pattern, key), maxBytes);
+  const snapshot = new KeySnapshot(argv.database, (key) => isListedBy(argv, key), maxBytes);
   const releases = executors.map((executor) => executor.cover(snapshot));
   const reply = await read().finally(() => {
     for (const release of releases) release();

@@ -6,7 +6,7 @@
 import type { Argv } from "../../base/argv.ts";
 import type { BufferRange } from "../../base/bytes/bytes.ts";
 import { greater } from "../../base/extremes.ts";
-import { type ByteRange, readLiteralPrefix } from "../../datatypes/glob.ts";
+import { type ByteRange, matchesGlob, readLiteralPrefix } from "../../datatypes/glob.ts";
 import { MAX_USER_KEY_BYTES } from "../../engine/format/key-codec.ts";
 import { type SlotLayout, slotOf, slotOfPrefix, slotsBetween } from "../../meta/slot.ts";
 import { endOfPrefix } from "../../meta/tables/key-ranges.ts";
@@ -77,6 +77,11 @@ export function slotInTransaction(command: DataCommand, argv: Argv, reach: Table
 /** Returns the rest of a search from `position` on. In a reverse search, `position` is the exclusive upper bound. */
 export function searchFrom(search: KeySearch, position: string): KeySearch {
   return search.isReverse ? { ...search, high: position } : { ...search, low: position };
+}
+
+/** Whether the key matches the pattern of the KEYS command `argv`. */
+export function isListedBy(argv: Argv, key: BufferRange): boolean {
+  return matchesGlob({ buf: argv.buf, start: argv.start(1), end: argv.end(1) }, key);
 }
 
 export function bytesOf(key: string): Buffer {
