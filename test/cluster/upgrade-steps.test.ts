@@ -1,6 +1,6 @@
 /**
  * Follows the changelog's upgrade steps under writes, from the operator and two clusters of the previous release.
- * `shop` has two open tables, one of which is a cache, and a backup. `spare` has a standby. Each test builds on the previous ones.
+ * `shop` has a synchronous table with a password, an open cache, and a backup. `spare` has a standby. Each test builds on the previous ones.
  */
 
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
@@ -35,12 +35,10 @@ describe.runIf(canRun)("a cluster of the previous release", () => {
   let shop: StageNamespace;
   let spare: StageNamespace;
   let client: ClientPod;
-  let anonymous: FinishedLoad;
+  let before: FinishedLoad;
   let loggedIn: RunningLoad;
   let cache: RunningLoad;
 
-  const editTable = (place: StageNamespace, name: string, spec: object) =>
-    place.kubectl(["patch", `pikatable/${name}`, "--type=merge", "-p", JSON.stringify({ spec })]);
   const readStatus = (table: string, field: string) =>
     shop.kubectl(["get", `pikatable/${table}`, `-o=jsonpath={.status.${field}}`]);
   const listPods = () =>
@@ -87,13 +85,21 @@ describe.runIf(canRun)("a cluster of the previous release", () => {
     const endpoint = `http://${await stage.cluster.admit(s3.port)}`;
     const archive = { url, region, endpoint, credentialsSecretRef: { name: "s3" } };
     const credentials = secretWith("s3", s3.env);
-    const tables = ["default", "cache"].map((name) => pikaTable(name, { slots: 8 }));
+    const tables = [
+      secretWith("default-password", { password: LOGIN.password }),
+      pikaTable("default", {
+        slots: 8,
+        leaders: "Spread",
+        passwordSecretRef: { name: "default-password", key: "password" },
+      }),
+      pikaTable("cache", { slots: 8, access: "Open", replication: "Asynchronous" }),
+    ];
     await shop.apply(
       credentials,
       pikaCluster("demo", { ...SMALL, nodes: { replicas: 3 }, backup: archive }),
       ...tables,
     );
-    const standby = pikaTable("standby", { replicas: 1, replicaOf: { ...archive, table: "default" } });
+    const standby = pikaTable("standby", { replicas: 1, access: "Open", replicaOf: { ...archive, table: "default" } });
     await spare.apply(credentials, pikaCluster("demo", SMALL), standby);
     await shop.ready("demo", ["default", "cache"]);
     await spare.ready("demo", ["standby"]);
@@ -113,33 +119,24 @@ describe.runIf(canRun)("a cluster of the previous release", () => {
     });
   });
 
-  test("gets a password and this release while its level is held", LONG, async () => {
-    const open = await client.load("anonymous", PACE);
+  test("gets this release while its level is held", LONG, async () => {
+    const first = await client.load("before", { ...PACE, ...LOGIN });
     cache = await client.load("cache", { ...PACE, ...CACHE });
     const pods = await listPods();
     await installOperator(CHART, stage.images.program);
-    await shop.edit("demo", { version: THIS_RELEASE.version, featureLevel: HELD_LEVEL });
-    const { message } = await shop.until("demo", { status: "False", reason: "OpenTables" });
-    expect(message).toContain("(cache, default)");
+    loggedIn = await client.load("logged-in", { ...PACE, ...LOGIN });
+    before = await first.stop();
+    expect(before.errors).toEqual({});
+    await shop.apply(pikaResource("PikaBackup", "before", { clusterRef: { name: "demo" } }));
+    await shop.until("before", { status: "True" }, "pikabackups");
     expect(await listPods()).toBe(pods);
 
-    await editTable(spare, "standby", { access: "Open" });
     await spare.edit("demo", { version: THIS_RELEASE.version });
     await spare.until("demo", { type: "Updating", status: "True" });
     await spare.ready("demo", ["standby"]);
-
-    loggedIn = await client.load("logged-in", { ...PACE, ...LOGIN });
-    anonymous = await open.stop();
-    expect(anonymous.errors).toEqual({});
-    await shop.apply(pikaResource("PikaBackup", "before", { clusterRef: { name: "demo" } }));
-    await shop.until("before", { status: "True" }, "pikabackups");
-    await shop.apply(secretWith("default-password", { password: LOGIN.password }));
-    await editTable(shop, "default", { passwordSecretRef: { name: "default-password", key: "password" } });
-    await editTable(shop, "cache", { access: "Open", replication: "Asynchronous" });
+    await shop.edit("demo", { version: THIS_RELEASE.version, featureLevel: HELD_LEVEL });
     await awaitVersion(THIS_RELEASE.version);
-    expect(await shop.status("demo")).toMatchObject({ tls: { mode: "Disabled" } });
     expect(await client.redis("dbsize")).toMatch(/^NOAUTH/);
-    expect(await readStatus("default", "leaders")).toBe("Spread");
   });
 
   test("is rolled back, keeps its password, and is upgraded again", LONG, async () => {
@@ -152,11 +149,11 @@ describe.runIf(canRun)("a cluster of the previous release", () => {
     await awaitVersion(THIS_RELEASE.version);
   });
 
-  test("becomes synchronous when its level is released, except for the cache", LONG, async () => {
+  test("rises to the highest level once that is released, and its tables keep their modes", LONG, async () => {
     await awaitLevel(spare);
     await shop.edit("demo", { featureLevel: "" });
     await awaitLevel(shop);
-    await shop.wait("a synchronous table", async () => (await readStatus("default", "mode")) === "Synchronous");
+    expect(await readStatus("default", "mode")).toBe("Synchronous");
     expect(await readStatus("cache", "mode")).toBe("Asynchronous");
   });
 
@@ -167,10 +164,10 @@ describe.runIf(canRun)("a cluster of the previous release", () => {
     expect(await client.faults(ofCache, CACHE)).toEqual([]);
     await awaitStandby();
     for (const place of [LOGIN, STANDBY])
-      for (const report of [anonymous, after]) expect(await client.faults(report, place)).toEqual([]);
+      for (const report of [before, after]) expect(await client.faults(report, place)).toEqual([]);
     const restore = { table: "default", backup: "before" };
     await shop.apply(pikaTable("restored", { slots: 2, access: "Open", restore }));
     await shop.ready("demo", ["restored"]);
-    expect(await client.faults(anonymous, { table: "restored", password: "any" })).toEqual([]);
+    expect(await client.faults(before, { table: "restored", password: "any" })).toEqual([]);
   });
 });

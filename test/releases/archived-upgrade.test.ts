@@ -97,10 +97,8 @@ async function restartArchiver(program: string): Promise<void> {
 }
 
 function writeSpareManifest(): string {
-  // Only the current program knows `access`, and needs it for a new restored table.
-  const access = spare.program === PIKA ? "Open" : undefined;
   const tables = Object.fromEntries(
-    Object.entries(spareTables).map(([name, spec]) => [name, "restore" in spec ? { ...spec, access } : spec]),
+    Object.entries(spareTables).map(([name, spec]) => [name, { ...spec, access: "Open" }]),
   );
   return spare.writeManifest(spare.manifestOf({ nodes: { replicas: 1 }, featureLevel: spareLevel }, tables));
 }

@@ -25,9 +25,11 @@ import {
   readAlone,
   readCluster,
   tablesAt,
+  VISITED_TABLE,
 } from "./release-set.ts";
 import { levelOf } from "./releases.ts";
 import { makeArchive } from "./sample-archive.ts";
+import { postponeVisits, writeVisits } from "./sample-level-eight.ts";
 import { writeBufferedHash, writeStagedPages } from "./sample-level-five.ts";
 import { EDITED_KEY, writeLevelledEdits } from "./sample-level-four.ts";
 import { writeUsers } from "./sample-level-three.ts";
@@ -70,9 +72,11 @@ async function fillAlone(cluster: ProcessCluster, { program, level }: Release, {
   await withRedis(async (redis) => {
     await writeFirstPart(redis);
     await writeBufferedHash(redis, "first");
+    await writeVisits(redis);
   });
   await cluster.end("SIGTERM");
   const contents = await withRedis(async (redis) => {
+    await postponeVisits(redis);
     await writeSecondPart(redis, true);
     await writeBufferedHash(redis, "second");
     await writeUsers(redis, "default");
@@ -104,13 +108,16 @@ async function fillCluster(
       await cluster.startNode({ name, program, flags: name === NODES[0] ? ZSTD_FLAGS : [] });
     }
   };
-  const writeAll = async (write: (redis: Redis, isTogether: boolean) => Promise<void>) => {
-    const writes = Object.entries(tables).map(async ([table, { leaders }]) => {
-      const redis = await connectTable(cluster, table);
-      await write(redis, leaders === "Together").finally(() => redis.disconnect());
-    });
-    await Promise.all(writes);
+  const withTable = async (table: string, write: (redis: Redis) => Promise<void>) => {
+    const redis = await connectTable(cluster, table);
+    await write(redis).finally(() => redis.disconnect());
   };
+  const writeAll = (write: (redis: Redis, isTogether: boolean) => Promise<void>) =>
+    Promise.all(
+      Object.entries(tables).map(([table, { leaders }]) =>
+        withTable(table, (redis) => write(redis, leaders === "Together")),
+      ),
+    );
   await start();
   await cluster.putCluster();
   // Enable `clientRouting: Redirect` only after the writes, because the table's leader may move while they run.
@@ -119,12 +126,13 @@ async function fillCluster(
   }
   await cluster.whenReady(NODES.length);
   await writeAll((redis) => writeFirstPart(redis));
+  await withTable(VISITED_TABLE, writeVisits);
   await cluster.end("SIGTERM");
   await start();
   await cluster.whenReady(NODES.length);
+  await withTable(VISITED_TABLE, postponeVisits);
   await writeAll((redis, isTogether) => writeSecondPart(redis, isTogether));
-  const redis = await connectTable(cluster, "ledger");
-  await writeUsers(redis, "ledger").finally(() => redis.disconnect());
+  await withTable("ledger", (redis) => writeUsers(redis, "ledger"));
   for (const [name, spec] of Object.entries(tables).filter(([, { clientRouting }]) => clientRouting)) {
     await cluster.ask((client) => client.putTable(name, { ...putTableRequest(spec), generation: 2 }));
   }
@@ -179,12 +187,18 @@ async function main(commit: string, wanted: readonly string[]): Promise<void> {
     keepFormats(copy, target);
     const level = levelOf(commit);
     const known = [...Object.keys(SETS), "archive"];
-    for (const name of wanted.length === 0 ? known : wanted.filter((set) => set !== "none")) {
+    const make = async (name: string): Promise<void> => {
       if (!known.includes(name)) throw new Error(`there is no set ${name}, but ${known.join(", ")}`);
       const [fill, file] = [SETS[name], join(target, `${name}.tar.br`)];
       if (fill === undefined) await makeArchive(program, level, file);
       else await keep(file, (cluster) => fill(cluster, { program, level }));
-    }
+    };
+    // A set spends most of its time waiting for replies, so they are made side by side.
+    const results = await Promise.allSettled(
+      (wanted.length === 0 ? known : wanted.filter((set) => set !== "none")).map(make),
+    );
+    const errors = results.flatMap((result) => (result.status === "rejected" ? [result.reason] : []));
+    if (errors.length > 0) throw new AggregateError(errors, "some sets were not made");
   } finally {
     copy.remove();
   }

@@ -7,7 +7,6 @@ import type { Redis } from "ioredis";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 import { ListWriter } from "../support/clients/list-writers.ts";
 import {
-  awaitMode,
   expectServed,
   fillSlots,
   keysLedBy,
@@ -29,7 +28,7 @@ const KEYS = Array.from({ length: 200 }, (_, i) => `key ${i}`);
 const LARGE = "x".repeat(3_000_000);
 const NODES = ["old", "new"] as const;
 export const NAMES = ["a", "b", "c"];
-const CACHE_TABLE = { slots: 4, replicas: 2 };
+const CACHE_TABLE = { slots: 4, replicas: 2, replication: "Asynchronous" } as const;
 const HELD_LEVEL = levelOf(NEWEST_RELEASE);
 
 /** Checks that each node forwards to the other: reads, writes, transactions, WATCH, blocking pops and large values. */
@@ -163,8 +162,8 @@ async function checkFailover(cluster: ProcessCluster): Promise<void> {
 }
 
 /**
- * Upgrades a cluster of the release under load, and lets its feature level rise. Its default table must then become synchronous,
- * but not a table that has opted out before. Finally the cluster must survive a killed node.
+ * Upgrades a cluster of the release under load, and lets its feature level rise. Its tables must keep their modes.
+ * Finally the cluster must survive a killed node.
  */
 async function checkUpgrade(released: string): Promise<void> {
   const cluster = new ProcessCluster();
@@ -173,13 +172,13 @@ async function checkUpgrade(released: string): Promise<void> {
   for (const name of NAMES) await cluster.startNode({ name, program: released });
   await cluster.create(LOADED_TABLE);
   await checkRollback(cluster, released);
-  await cluster.putTable("cache", { ...CACHE_TABLE, replication: "Asynchronous" });
-  const readModes = async () =>
-    Object.fromEntries((await cluster.ask((client) => client.tables())).map(({ name, mode }) => [name, mode]));
-  expect(await readModes()).toEqual({ default: "Asynchronous", cache: "Asynchronous", consistent: "Consistent" });
-  const rise = () => cluster.putCluster().then(() => awaitHighestLevel(cluster));
-  await load(cluster, [rise, () => awaitMode(cluster, "default", "Synchronous")]);
-  expect(await readModes()).toEqual({ default: "Synchronous", cache: "Asynchronous", consistent: "Consistent" });
+  await load(cluster, [() => cluster.putCluster().then(() => awaitHighestLevel(cluster))]);
+  const modes = (await cluster.ask((client) => client.tables())).map(({ name, mode }) => [name, mode]);
+  expect(Object.fromEntries(modes)).toEqual({
+    default: "Synchronous",
+    cache: "Asynchronous",
+    consistent: "Consistent",
+  });
   await checkLevelledEdits(cluster);
   await fillSlots(cluster, "upgraded");
   await checkFailover(cluster);

@@ -71,6 +71,13 @@ const LEVEL_SEVEN_TABLES: typeof TABLES = {
   approximate: { slots: 4, replicas: 2, keyCount: "Approximate", passwordHashes: [PASSWORD_HASH] },
 };
 
+const LEVEL_EIGHT_TABLES: typeof TABLES = {
+  approximate: { ...LEVEL_SEVEN_TABLES.approximate, replication: "Asynchronous" },
+};
+
+/** The synchronous table that has kept expiry entries from level 8 on. */
+export const VISITED_TABLE = "together";
+
 /** The tables of a release with this feature level. */
 export function tablesAt(level: number): typeof TABLES {
   return {
@@ -79,6 +86,7 @@ export function tablesAt(level: number): typeof TABLES {
     ...(level >= 3 && LEVEL_THREE_TABLES),
     ...(level >= 6 && LEVEL_SIX_TABLES),
     ...(level >= 7 && LEVEL_SEVEN_TABLES),
+    ...(level >= 8 && LEVEL_EIGHT_TABLES),
   };
 }
 
@@ -160,13 +168,14 @@ async function readFacts(cluster: ProcessCluster): Promise<ClusterFacts> {
     const nodes = await client.nodes();
     return {
       cluster: { clusterId, owner, generation, spec },
-      tables: tables.map(({ id, name, owner, generation, spec, replicas }) => ({
+      tables: tables.map(({ id, name, owner, generation, spec, replicas, mode }) => ({
         id,
         name,
         owner,
         generation,
         spec,
         replicas,
+        mode,
       })),
       nodes: nodes.map(({ id, name, state, zone }) => ({ id, name, state, zone })),
     };

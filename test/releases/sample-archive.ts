@@ -11,6 +11,7 @@ import { Redis } from "ioredis";
 import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 import type { CommandResult } from "../support/processes/program.ts";
 import { packSet, type ReleaseContents } from "./release-set.ts";
+import { postponeVisits, writeVisits } from "./sample-level-eight.ts";
 import { writeBufferedHash } from "./sample-level-five.ts";
 import { writeFirstPart, writeSecondPart } from "./sample-parts.ts";
 import { linkSource, STANDBY_CLUSTER, standbyManifest } from "./sample-standby.ts";
@@ -64,12 +65,24 @@ async function makeStandby(source: LocalClusterProcess, level: number, file: str
   }
 }
 
+/** Gives the table `orders` kept expiry entries, which its base copy will then have. */
+async function keepExpiryEntries(cluster: LocalClusterProcess, path: string): Promise<void> {
+  const write = async (part: (redis: Redis) => Promise<void>) => {
+    const redis = new Redis({ port: cluster.clientPort(0), host: "127.0.0.1", username: "orders", password: "any" });
+    await part(redis).finally(() => redis.disconnect());
+  };
+  await write(writeVisits);
+  check(await cluster.down());
+  check(await cluster.up(path));
+  await write(postponeVisits);
+}
+
 /** Writes the sample data. Returns each table's contents at two restore points, as `<table> first` and `<table> latest`. */
 async function fill(cluster: LocalClusterProcess, level: number, standbyFile: string): Promise<ReleaseContents> {
   const tables: Record<string, readonly KeyContents[]> = {};
   const libraries: Record<string, readonly string[]> = {};
   const writeAll = async (moment: string, write: (redis: Redis) => Promise<void>) => {
-    for (const username of Object.keys(archivedTables(level))) {
+    const writes = Object.keys(archivedTables(level)).map(async (username) => {
       const redis = new Redis({ port: cluster.clientPort(0), host: "127.0.0.1", username, password: "any" });
       try {
         await write(redis);
@@ -79,7 +92,8 @@ async function fill(cluster: LocalClusterProcess, level: number, standbyFile: st
       } finally {
         redis.disconnect();
       }
-    }
+    });
+    await Promise.all(writes);
   };
   await writeAll("first", (redis) => writeFirstPart(redis));
   check(await cluster.apply(cluster.write("sample.yaml", manifest(level, `backup: {url: "${cluster.archiveUrl}"}`))));
@@ -99,7 +113,9 @@ export async function makeArchive(program: string, level: number, file: string):
   const cluster = await LocalClusterProcess.create("sample", NODE_COUNT);
   cluster.program = program;
   try {
-    check(await cluster.up(cluster.write("sample.yaml", manifest(level, ""))));
+    const path = cluster.write("sample.yaml", manifest(level, ""));
+    check(await cluster.up(path));
+    await keepExpiryEntries(cluster, path);
     const contents = await fill(cluster, level, join(dirname(file), "standby.tar.br"));
     check(await cluster.down());
     packSet(fileURLToPath(cluster.archiveUrl), contents, file);

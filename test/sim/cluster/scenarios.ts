@@ -503,7 +503,7 @@ function drawStory(seed: number): Story | undefined {
   return seed % (4 * STORIES.length) === 8 ? slowMachines : STORIES[seed % STORIES.length];
 }
 
-/** Two in three seeds have a synchronous table. The others have an asynchronous one, or run at the previous feature level. */
+/** Most seeds have a synchronous table, one in eleven of those at the previous feature level. The others have an asynchronous one. */
 function chooseMode(seed: number): Partial<Shape> {
   // Shift the pattern every six seeds, because some stories choose their course by the seed's remainder.
   if ((seed + Math.floor(seed / 6)) % 3 !== 0) return {};
