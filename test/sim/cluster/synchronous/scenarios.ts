@@ -1,6 +1,7 @@
 /** The stories that check what a synchronous table guarantees (docs/concepts/durability.md), and the clusters that they need. */
 
 import { present } from "../../../../node/base/assert.ts";
+import { DEFAULT_DETECTION_MS } from "../../../../node/meta/lease-rules.ts";
 import { NUMBERS_BEGIN_MS } from "../../../../operator/manager/recovery/core/numbers.ts";
 import { ASYNCHRONOUS, type Cluster, ONE_NODE, PREVIOUS_LEVEL, type Shape } from "../cluster.ts";
 import type { SimulatedWorld } from "../world.ts";
@@ -17,6 +18,7 @@ import {
   overloadedFollower,
   plannedWork,
 } from "./fault-stories.ts";
+import { frozenFollowerAndManagers } from "./freeze-stories.ts";
 import {
   deathAfterDeath,
   idleFailover,
@@ -52,6 +54,7 @@ const STORIES = new Map<Story, (nodes: number, course: number) => Partial<Shape>
   [plannedWork, (_, course) => (course % 3 !== 0 && course % 2 === 0 ? ONE_NODE : {})],
   [overloadedFollower, () => ({})],
   [followerFailsWithoutManagers, withWitness],
+  [frozenFollowerAndManagers, () => ({ detectionMs: DEFAULT_DETECTION_MS })],
   [becomingSynchronous, (_, course) => (course % 2 === 0 ? ASYNCHRONOUS : { ...ASYNCHRONOUS, ...PREVIOUS_LEVEL })],
   [outThenDeath, withWitness],
   [lateLeader, () => ({ fsync: "no" })],
