@@ -65,6 +65,7 @@ export class Election implements Service {
   #token: number | undefined;
   #leader: ManagerAddress | undefined;
   #managers: readonly ManagerAddress[] = [];
+  #highestEpoch = 0;
   /** The open watches, by key prefix. */
   readonly #watches = new Map<string, MetadataWatch>();
   #timer: Timer | undefined;
@@ -95,6 +96,11 @@ export class Election implements Service {
 
   get managers(): readonly ManagerAddress[] {
     return this.#managers;
+  }
+
+  /** The highest epoch that this manager has seen in the store. Metadata that lack it were restored. */
+  get highestEpoch(): number {
+    return this.#highestEpoch;
   }
 
   /** A message that says why the metadata store is unreachable. Undefined while the store answers. */
@@ -178,6 +184,7 @@ export class Election implements Service {
     try {
       if (this.#isCandidate) await (this.#lease === undefined ? this.#takeLease() : this.#keepAlive());
       await this.#refreshLeader();
+      await this.#readEpoch();
       this.#storeFault = undefined;
       if (clock.monotonicMs() > (this.#starvedUntilMs ?? Number.POSITIVE_INFINITY)) {
         this.#starvedUntilMs = undefined;
@@ -272,6 +279,11 @@ export class Election implements Service {
       if (isMine && this.#token === undefined) await this.#leadAgain(current.createdRevision);
     }
     this.#deps.onMembers();
+  }
+
+  async #readEpoch(): Promise<void> {
+    const entry = await this.#deps.store.get(this.#deps.keys.epoch);
+    if (entry !== undefined) this.#highestEpoch = Math.max(this.#highestEpoch, decodeRecord("epoch", entry).epoch);
   }
 
   /**

@@ -38,6 +38,7 @@ import { type DesiredResult, deleteTable, putCluster, putTable } from "./core/de
 import { migrate, needsMigration } from "./core/migration.ts";
 import { planState } from "./core/plan.ts";
 import { isWhole, type TableLoad } from "./core/status.ts";
+import type { Election } from "./election.ts";
 import { Executor } from "./executor.ts";
 import { findCompleteInSet } from "./failover/core/complete-followers.ts";
 import { acceptLoss } from "./failover/core/lost-slots.ts";
@@ -59,7 +60,9 @@ import { Mover } from "./moves/mover.ts";
 import { NodeReports } from "./node-reports.ts";
 import { PlanPacer } from "./plan-pacer.ts";
 import { PressureWatch } from "./pressure/pressure-watch.ts";
+import { Continuity } from "./recovery/continuity.ts";
 import { beginNumbers } from "./recovery/core/numbers.ts";
+import { Doubt } from "./recovery/doubt.ts";
 import { FoundTopologies } from "./recovery/found-topologies.ts";
 import { Rebuilder } from "./recovery/rebuilder.ts";
 import { NodeReplacer } from "./replacement/node-replacer.ts";
@@ -104,6 +107,7 @@ export interface SessionDeps {
    * Only then may it grant leases to nodes.
    */
   readonly isLeading: () => boolean;
+  readonly election: Pick<Election, "managers" | "highestEpoch">;
   readonly managerUrls: () => readonly string[];
   /** The highest feature level that each registered manager knows, this one included. */
   readonly managerLevels: () => readonly number[];
@@ -132,6 +136,7 @@ export class LeaderSession {
   readonly userPace = new UserPace();
   readonly liveness: Liveness;
   readonly members: MemberReplacer;
+  readonly doubt: Doubt;
   readonly found: FoundTopologies;
   readonly rebuilder: Rebuilder;
   readonly leadership: Leadership;
@@ -158,6 +163,7 @@ export class LeaderSession {
   readonly clock: Clock;
   readonly #tableLoads = new TableLoadBook(this.heartbeats);
   readonly #deps: SessionDeps;
+  readonly #continuity: Continuity;
   readonly #executor: Executor;
   readonly #level: LevelRaiser;
   readonly #pacer: PlanPacer;
@@ -176,7 +182,11 @@ export class LeaderSession {
     this.heldQuotas = new HeldQuotaBook(deps.clock);
     this.restarts = new RestartReservations(deps.clock, (node) => this.liveness.isAlive(node));
     this.#deps = deps;
-    this.feed = new TopologyFeed(deps.clock);
+    // A new epoch would make a replaced leader look informed of its failover, and its peers would give it a lease.
+    this.feed = new TopologyFeed(deps.clock, () => this.state !== undefined && this.doubt.isOpen(this.state));
+    this.#continuity = new Continuity({ ...deps, ...options });
+    const { heartbeats, liveness } = this;
+    this.doubt = new Doubt({ logger: deps.logger, heartbeats, liveness, onEnded: () => this.#endDoubt() });
     this.clock = deps.clock;
     this.#pacer = new PlanPacer({ clock: deps.clock, countNodes: () => this.#memberCount, plan: () => this.plan() });
     this.insight = this.#makeInsight();
@@ -205,6 +215,7 @@ export class LeaderSession {
       logger: deps.logger,
       executor: this.#executor,
       heartbeats: this.heartbeats,
+      doubt: this.doubt,
       patienceMs: this.liveness.longestSilenceMs,
       isSettling: () => this.unheard.length > 0,
     });
@@ -222,7 +233,7 @@ export class LeaderSession {
       observed: this.observed,
       viewOf,
       fencesOf: (state) => this.leadership.fencesOf(state),
-      isOutdated: (state) => this.found.isAwaited(state),
+      isOutdated: (state) => this.isOutdated(state),
       onHandedOver: () => this.leadership.noteHandedOver(),
     });
     this.sets = this.#makeSets();
@@ -253,8 +264,8 @@ export class LeaderSession {
       executor: this.#executor,
       heartbeats: this.heartbeats,
       observed: this.observed,
-      isOutdated: (state) => this.found.isAwaited(state),
-      isEarly: () => this.liveness.isEarly,
+      isOutdated: (state) => this.isOutdated(state),
+      explainDoubt: (state) => (this.settlingReason === undefined ? this.doubt.explain(state) : undefined),
       onFailover: (failover) => {
         this.incidents.noteFailover(failover);
         deps.onFailover?.(failover);
@@ -268,7 +279,7 @@ export class LeaderSession {
       executor: this.#executor,
       observed: this.observed,
       viewOf: (state) => this.leadership.viewOf(state),
-      knowsLeader: (state, node) => this.leadership.knowsLeader(state, node),
+      isOutdated: (state) => this.isOutdated(state),
     });
   }
 
@@ -297,7 +308,10 @@ export class LeaderSession {
    * The caller has checked that a migration is allowed. @param isRebuilding rebuild an empty store from the nodes.
    */
   async load(clusterId: ClusterId, isRebuilding?: true): Promise<void> {
-    const { settings } = await this.#executor.load({ clusterId, nowMs: this.#deps.clock.wallMs(), isRebuilding });
+    await this.#continuity.load();
+    const loaded = await this.#executor.load({ clusterId, nowMs: this.#deps.clock.wallMs(), isRebuilding });
+    const { settings } = loaded;
+    if (this.#continuity.isUnbroken(loaded)) this.doubt.end();
     if (needsMigration(settings)) {
       // The marks can take several transactions. No topology is published before the level has risen.
       await this.#executor.mutateUnguarded(markProtected);
@@ -359,6 +373,11 @@ export class LeaderSession {
       : undefined;
   }
 
+  /** Whether a node has, or may have, a later topology than the metadata. No lease is given and no leader changes meanwhile. */
+  isOutdated(state: ClusterState): boolean {
+    return this.found.isAwaited(state) || this.doubt.isOpen(state);
+  }
+
   /** A message that says why the store refuses writes, if it does. */
   get storeFault(): string | undefined {
     return this.#deps.storeFault?.();
@@ -366,7 +385,9 @@ export class LeaderSession {
 
   /** Republishes the topology after the list of managers has changed. Nodes get the new list with their next call. */
   refreshManagers(): void {
-    if (this.state !== undefined) this.#publish(this.state);
+    if (this.state === undefined) return;
+    this.#publish(this.state);
+    void this.#continuity.store(this.doubt.hasEnded);
   }
 
   register(request: RegisterRequest): Promise<ApiReply> {
@@ -374,7 +395,9 @@ export class LeaderSession {
   }
 
   heartbeat(request: HeartbeatRequest): ApiReply {
-    return this.#reports.heartbeat(request);
+    const reply = this.#reports.heartbeat(request);
+    this.doubt.review(this.#loaded);
+    return reply;
   }
 
   /** Handles a topology that a node has sent because it is newer than the metadata. */
@@ -458,7 +481,8 @@ export class LeaderSession {
       if (this.rebuilder.isRunning) return await this.rebuilder.advance();
       await this.#executor.mutate((state) => {
         const startMs = clock.monotonicMs();
-        const isSettled = this.settlingReason === undefined;
+        this.doubt.review(state);
+        const isSettled = this.settlingReason === undefined && !this.doubt.isOpen(state);
         // If the automatic replacement of a node starts or ends a drain, commit that alone and skip the other planners.
         // The drain then gets an epoch of its own, as a manual drain does.
         const replaced = this.replacer.plan(state, isSettled);
@@ -499,6 +523,11 @@ export class LeaderSession {
     const { state, insight } = this;
     if (state !== undefined && step.kind === "Failover") insight.nodes.watch(state, this.leadership.viewOf(state));
     insight.timeline.note(step);
+  }
+
+  #endDoubt(): void {
+    this.feed.wake();
+    void this.#continuity.store(true);
   }
 
   #isWhole(state: ClusterState): boolean {

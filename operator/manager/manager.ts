@@ -6,6 +6,7 @@
  */
 
 import { hostname } from "node:os";
+import { present } from "../../node/base/assert.ts";
 import { secretIdOf } from "../../node/base/auth/cluster-secret.ts";
 import { randomHex } from "../../node/base/auth/mac.ts";
 import { ProvenCaller } from "../../node/base/auth/proven-caller.ts";
@@ -332,6 +333,7 @@ export class Manager implements Service {
         clock,
         logger,
         randomHex,
+        election: present(this.#election, "the election that was won"),
         probeLiveness: (node) => probeLiveness(this.#probeClient, node),
         findStall: (node) => findStall(this.#probeClient, node),
         isLeading: () => this.#election?.isLeading === true && this.#session === session,

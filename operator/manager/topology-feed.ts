@@ -14,14 +14,17 @@ const HISTORY_COUNT = 64;
 
 export class TopologyFeed {
   readonly #clock: Clock;
+  readonly #isWithheld: () => boolean;
   #history: Topology[] = [];
   readonly #waiters = new Set<() => void>();
   /** Cached replies, keyed by the delta's base epoch, or by 0 for the full topology. Most nodes ask for the same reply. */
   readonly #replies = new Map<number, TopologyReply>();
   #isClosed = false;
 
-  constructor(clock: Clock) {
+  /** @param isWithheld whether callers that have a topology must keep it. Call `wake` when that ends. */
+  constructor(clock: Clock, isWithheld: () => boolean = () => false) {
     this.#clock = clock;
+    this.#isWithheld = isWithheld;
   }
 
   get current(): Topology | undefined {
@@ -38,7 +41,7 @@ export class TopologyFeed {
     this.#history.push(topology);
     this.#replies.clear();
     if (this.#history.length > HISTORY_COUNT) this.#history.shift();
-    if (isNew) this.#wake();
+    if (isNew) this.wake();
   }
 
   /**
@@ -46,7 +49,8 @@ export class TopologyFeed {
    * Also resolves if the feed is closed or `signal` aborts.
    */
   waitAbove(epoch: number, waitMs: number, signal: AbortSignal): Promise<void> {
-    if (this.#isClosed || signal.aborted || (this.current?.epoch ?? 0) > epoch) return Promise.resolve();
+    const isDue = (this.current?.epoch ?? 0) > epoch && !this.#mustKeep(epoch);
+    if (this.#isClosed || signal.aborted || isDue) return Promise.resolve();
     const { promise, resolve } = Promise.withResolvers<void>();
     const finish = () => {
       this.#waiters.delete(finish);
@@ -64,7 +68,7 @@ export class TopologyFeed {
   since(epoch: number): TopologyReply | undefined {
     const newest = this.current;
     if (newest === undefined) return undefined;
-    if (epoch === newest.epoch && epoch > 0) return { kind: "same", epoch };
+    if ((epoch === newest.epoch && epoch > 0) || this.#mustKeep(epoch)) return { kind: "same", epoch };
     const base = epoch === 0 ? undefined : this.#history.find((topology) => topology.epoch === epoch);
     const reply: TopologyReply =
       this.#replies.get(base?.epoch ?? 0) ??
@@ -78,10 +82,15 @@ export class TopologyFeed {
   /** Closes the feed, and resolves all pending calls of `waitAbove`. */
   close(): void {
     this.#isClosed = true;
-    this.#wake();
+    this.wake();
   }
 
-  #wake(): void {
+  /** Resolves all pending calls of `waitAbove`. */
+  wake(): void {
     for (const waiter of [...this.#waiters]) waiter();
+  }
+
+  #mustKeep(epoch: number): boolean {
+    return epoch > 0 && this.#isWithheld();
   }
 }

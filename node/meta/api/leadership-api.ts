@@ -131,6 +131,8 @@ export const failoverReplySchema = z.object({
    * The reply's `moved` and `left` include these counts.
    */
   majorities: z.object({ replaced: countSchema, left: countSchema }).optional(),
+  /** Set if the request has made a new manager trust its metadata without hearing enough nodes. */
+  hasEndedDoubt: z.boolean().optional(),
 });
 export type FailoverReply = z.infer<typeof failoverReplySchema>;
 

@@ -25,7 +25,7 @@ interface FailoverOptions {
   readonly acceptsDataLoss: boolean;
 }
 
-type FailoverCounts = Pick<FailoverReply, "moved" | "left" | "reason" | "majorities">;
+type FailoverCounts = Pick<FailoverReply, "moved" | "left" | "reason" | "majorities" | "hasEndedDoubt">;
 
 interface TargetState {
   readonly epoch: number;
@@ -40,7 +40,7 @@ interface TargetState {
 export async function runFailover(source: LeaderStepSource, options: FailoverOptions, deps: StepDeps): Promise<void> {
   const { target, acceptsDataLoss } = options;
   let first: TargetState | undefined;
-  const { moved, left, reason, majorities } = await untilAnswered<FailoverCounts>(deps, async () => {
+  const { moved, left, reason, majorities, hasEndedDoubt } = await untilAnswered<FailoverCounts>(deps, async () => {
     const to = options.to === undefined ? undefined : (await source.node(options.to)).id;
     const now = await readTarget(source, target);
     first ??= now;
@@ -51,6 +51,7 @@ export async function runFailover(source: LeaderStepSource, options: FailoverOpt
   });
   const what = (count: number) =>
     "node" in target ? `${countOf(count, "slot")} of ${target.node}` : `slot ${target.table}/${target.slot}`;
+  if (hasEndedDoubt) deps.output.line("the manager no longer waits for the nodes that it has not heard");
   const replaced = majorities?.replaced ?? 0;
   if (replaced > 0)
     deps.output.line(`the lost majority of ${what(replaced)} was replaced: acknowledged writes may be lost`);
@@ -60,7 +61,7 @@ export async function runFailover(source: LeaderStepSource, options: FailoverOpt
     if (replaced === 0 || majorities?.left !== 0) throw new OperatingError("SlotsLeft", text);
     deps.output.line(`warning: ${text}`);
   }
-  if (moved === 0)
+  if (moved === 0 && !hasEndedDoubt)
     deps.output.line(
       `${"node" in target && !options.to ? "the node leads no slot" : "no slot has to move"}: nothing was changed`,
     );

@@ -11,7 +11,7 @@ import type {
 import type { NodeId } from "../../../node/meta/ids.ts";
 import { describeFinding } from "../../diagnosis/finding.ts";
 import { type ClusterState, findNode, findTable, unfitnessOf } from "../core/cluster-state.ts";
-import { changeSlots, type PlacedSlot } from "../core/slot-changes.ts";
+import { changeSlots, type PlacedSlot, slotsLedBy } from "../core/slot-changes.ts";
 import { isLed } from "../core/status.ts";
 import { groupSlots } from "../core/together.ts";
 import { hasLongBacklog } from "../failover/core/backlogs.ts";
@@ -19,6 +19,7 @@ import {
   explainBlocker,
   type FailoverView,
   formerLeaderOf,
+  isMeant,
   type Replacement,
   slotsToReplace,
 } from "../failover/core/failover.ts";
@@ -116,15 +117,21 @@ async function failOver(
   if (isReachable && replacement.to === replacement.node && !replacement.acceptsLoss) {
     return answer({ clusterId: state.clusterId, epoch: state.epoch, moved: 0, left: 0 } satisfies FailoverReply);
   }
+  const doubt = replacement.acceptsLoss ? undefined : session.doubt.explain(state);
+  if (doubt !== undefined) {
+    const left = slotsLedBy(state, replacement.node).filter((placed) => isMeant(state, replacement, placed)).length;
+    const counts = { moved: 0, left, reason: describeFinding(doubt) };
+    return answer({ clusterId: state.clusterId, epoch: state.epoch, ...counts } satisfies FailoverReply);
+  }
   const elected = new ElectedFailover(session, state, replacement);
   const asyncReplacement = isReachable && elected.isRecovery ? { ...replacement, to: replacement.node } : replacement;
-  const stale = await session.step(
-    (current) =>
-      epochFault(current, request.expectedEpoch) ?? {
-        ok: true,
-        state: elected.begin(isReachable ? askLeader(current, asyncReplacement, view) : current),
-      },
-  );
+  let hasEndedDoubt: true | undefined;
+  const stale = await session.step((current) => {
+    const outdated = epochFault(current, request.expectedEpoch);
+    if (outdated) return outdated;
+    if (replacement.acceptsLoss && session.doubt.overrule(current)) hasEndedDoubt = true;
+    return { ok: true, state: elected.begin(isReachable ? askLeader(current, asyncReplacement, view) : current) };
+  });
   if (stale !== undefined) return fault(stale.code, stale.message);
   const untilMs = session.clock.monotonicMs() + FAILOVER_WAIT_MS;
   const isChosen = isReachable && (!elected.isRecovery || replacement.to !== undefined);
@@ -136,7 +143,11 @@ async function failOver(
   const sum = (field: "moved" | "left") => outcomes.reduce((total, outcome) => total + outcome[field], 0);
   const reason = [...new Set(outcomes.flatMap((outcome) => outcome.reason ?? []))].join("; ");
   const majorities = outcomes.at(-1)?.majorities;
-  const details = { ...(reason && { reason }), ...(majorities && { majorities }) };
+  const details = {
+    ...(reason && { reason }),
+    ...(majorities && { majorities }),
+    ...(hasEndedDoubt && { hasEndedDoubt }),
+  };
   const reply: FailoverReply = { clusterId, epoch, moved: sum("moved"), left: sum("left"), ...details };
   return answer(reply);
 }

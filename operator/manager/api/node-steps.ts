@@ -2,8 +2,10 @@
 
 import type { ErrorReply } from "../../../node/base/auth/error-reply.ts";
 import type { DrainRequest, NodeStepReply, RetireRequest } from "../../../node/meta/api/node-steps-api.ts";
+import { describeFinding } from "../../diagnosis/finding.ts";
 import { findNode } from "../core/cluster-state.ts";
 import { judgeCover, listHeirs } from "../failover/core/complete-followers.ts";
+import { holdingsOf } from "../moves/core/holdings.ts";
 import { drainNode, retireNode } from "../moves/core/node-steps.ts";
 import { describeOneNode, type Question } from "./answers.ts";
 import { type ApiReply, answer, fault } from "./api-reply.ts";
@@ -22,13 +24,17 @@ export async function answerRetire(question: Question, idOrName: string, request
   const node = findNode(question.state, idOrName)?.node;
   const reply = await step(question, idOrName, (state) => {
     const view = session.leadership.viewOf(state);
-    return retireNode(state, idOrName, {
+    const result = retireNode(state, idOrName, {
       request,
       observed: { ...observed, listComplete: (slot) => listHeirs(state, slot, view) },
       copies,
       isCovered: judgeCover(state, { view, isPresent: copies.isAlive }),
       mayBeAlive,
     });
+    // Metadata that are in doubt cannot show that other nodes have this node's writes.
+    const doubt = result.ok && result.state !== state && node && session.doubt.explain(state);
+    if (!doubt || holdingsOf(state, node.id).length === 0) return result;
+    return { ok: false, fault: { code: "HoldsReplicas", message: describeFinding(doubt) } };
   });
   if (damage !== undefined && node !== undefined) {
     const refusal = reply.status === 200 ? {} : { refusal: explainRefusal(reply.body as ErrorReply) };

@@ -7,6 +7,7 @@ import { present } from "../../../node/base/assert.ts";
 import { delay } from "../../../node/base/clock.ts";
 import type { ChangeUsersReply, ChangeUsersRequest, UsersReply } from "../../../node/meta/api/users-api.ts";
 import { measureUsers } from "../../../node/meta/tables/table-users.ts";
+import { describeFinding } from "../../diagnosis/finding.ts";
 import { findTable, memberIds } from "../core/cluster-state.ts";
 import { type RelayResult, relayChange } from "../tables/core/table-users.ts";
 import type { Question } from "./answers.ts";
@@ -27,10 +28,14 @@ export function answerUsers({ state }: Question, table: string): ApiReply {
 
 export async function answerChangeUsers(call: WaitingCall, request: ChangeUsersRequest): Promise<ApiReply> {
   const { session, state, nowMs } = call;
+  // After an ordinary election, the doubt ends with the nodes' next heartbeats.
+  await waitWhile(call, () => session.doubt.isOpen(state));
   // Refuse the change while restored metadata is still behind the nodes' topology.
   // The nodes may have a newer list of users, and a change made now would override that list.
   if (session.found.isUnknown(request.knownEpoch) || session.found.isAwaited(state))
     return fault("ManagerSettling", "the metadata was restored from a backup, and nodes are reporting newer changes");
+  const doubt = session.doubt.explain(state);
+  if (doubt !== undefined) return fault("ManagerSettling", describeFinding(doubt));
   if (!session.userPace.allows(request.table, nowMs))
     return fault("TooManyChanges", "the users of this table are changed too often: try again in a moment");
   let outcome: RelayResult | undefined;
@@ -53,11 +58,17 @@ export async function answerChangeUsers(call: WaitingCall, request: ChangeUsersR
  * Waits until all live nodes know `epoch`, so that the client's next connection sees the change on any node.
  * Nodes send a heartbeat as soon as users change.
  */
-async function waitForNodes({ session, state, signal }: WaitingCall, epoch: number): Promise<void> {
-  const { clock, heartbeats, observed } = session;
-  const untilMs = clock.monotonicMs() + NODE_WAIT_MS;
+async function waitForNodes(call: WaitingCall, epoch: number): Promise<void> {
+  const { session, state } = call;
+  const { heartbeats, observed } = session;
   const isAwaited = () =>
     session.unheard.length > 0 ||
     memberIds(state).some((node) => observed.isAlive(node) && (heartbeats.of(node)?.knownEpoch ?? 0) < epoch);
+  await waitWhile(call, isAwaited);
+}
+
+/** Waits for the nodes' reports while `isAwaited` holds, for at most NODE_WAIT_MS. */
+async function waitWhile({ session: { clock }, signal }: WaitingCall, isAwaited: () => boolean): Promise<void> {
+  const untilMs = clock.monotonicMs() + NODE_WAIT_MS;
   while (isAwaited() && clock.monotonicMs() < untilMs && !signal.aborted) await delay(clock, POLL_MS);
 }

@@ -35,7 +35,7 @@ import {
 import { relieveFaulty } from "./core/faulty-leaders.ts";
 import { cancelHandOvers, finishHandOvers, planRelief, settleMarks } from "./core/hand-overs.ts";
 import { spreadLeaders } from "./core/leader-spread.ts";
-import { hasHeardVoters, isFenced, type NodeReports, planLeases } from "./core/leases.ts";
+import { isFenced, type NodeReports, planLeases } from "./core/leases.ts";
 import type { LossView } from "./core/loss-window.ts";
 import { replaceStalled, type Stalls } from "./core/slow-disks.ts";
 import { explainWaitingLeaders } from "./core/waiting-leaders.ts";
@@ -55,10 +55,10 @@ export interface LeadershipDeps {
   readonly observed: Observations;
   /** Whether this manager still leads: its election lease has not expired according to the local clock. */
   readonly isLeading: () => boolean;
-  /** Whether a node knows a later topology than the metadata, and is about to send it. */
+  /** Whether a node has, or may have, a later topology than the metadata. */
   readonly isOutdated: (state: ClusterState) => boolean;
-  /** Whether this manager was elected so recently that a running node may not have found it yet. */
-  readonly isEarly: () => boolean;
+  /** Returns the finding about a doubt that has outlasted the usual wait for the nodes (recovery/doubt.ts), if there is one. */
+  readonly explainDoubt: (state: ClusterState) => Finding | undefined;
   readonly onFailover: (failover: Failover) => void;
 }
 
@@ -161,21 +161,11 @@ export class Leadership {
     };
   }
 
-  /**
-   * Whether the metadata can be trusted to name the slots that the node leads.
-   * A newly elected manager cannot tell whether its metadata were restored from before a failover of that node.
-   */
-  knowsLeader(state: ClusterState, node: NodeId): boolean {
-    const { heartbeats, isEarly, isOutdated } = this.#deps;
-    if (isOutdated(state)) return false;
-    return !isEarly() || hasHeardVoters(state, node, (voter) => heartbeats.of(voter) !== undefined);
-  }
-
   /** Answers a node's request for a lease vote. Returns the vote's duration in ms, or 0 if it is refused. */
   grant(state: ClusterState, { nodeId, startId, epoch }: GrantRequest): number {
-    const { heartbeats, clock, isLeading } = this.#deps;
+    const { heartbeats, clock, isLeading, isOutdated } = this.#deps;
     const isMember = state.nodes.get(nodeId)?.startId === startId && !isRetired(state, nodeId);
-    if (!this.knowsLeader(state, nodeId)) return 0;
+    if (isOutdated(state)) return 0;
     if (!isMember || !isLeading() || !mayHoldLease(state.settings.leases, nodeId, epoch)) return 0;
     heartbeats.grant(nodeId, GRANT_MS, clock.monotonicMs());
     return GRANT_MS;
@@ -254,6 +244,8 @@ export class Leadership {
 
   /** The findings for slots that wait for a node that is down. */
   findings(state: ClusterState): Finding[] {
+    const doubt = this.#deps.explainDoubt(state);
+    if (doubt !== undefined) return [doubt];
     const view = this.viewOf(state);
     const waiting = this.#isSettled ? [...explainWaitingLeaders(state, view), ...explainWaitingSets(state, view)] : [];
     return [...this.#explainFailed(state, view), ...waiting];

@@ -21,8 +21,8 @@ export interface InSyncSetsDeps {
   readonly executor: Pick<Executor, "mutateUrgently">;
   readonly observed: Observations;
   readonly viewOf: (state: ClusterState) => WitnessView;
-  /** Whether the metadata can be trusted to name the slots that the node leads. */
-  readonly knowsLeader: (state: ClusterState, node: NodeId) => boolean;
+  /** Whether a node has, or may have, a later topology than the metadata. */
+  readonly isOutdated: (state: ClusterState) => boolean;
 }
 
 /** A leader repeats its request for a drop several times a second. After a pause this long, a request is about a new fault. */
@@ -41,11 +41,11 @@ export class InSyncSets {
 
   /** Commits those of a leader's drops and joins that the rules allow. Resolves with the committed state. */
   async change(request: SetChangesRequest): Promise<ClusterState> {
-    const { executor, observed, knowsLeader, clock } = this.#deps;
+    const { executor, observed, isOutdated, clock } = this.#deps;
     let drops: readonly Drop[] = [];
     const committed = await executor.mutateUrgently((state) => {
       drops = [];
-      if (!knowsLeader(state, request.nodeId)) return state;
+      if (isOutdated(state)) return state;
       const result = applySetChanges(state, request, { observed, mayDrop: this.#judgeDrops(state, request.nodeId) });
       drops = result.drops;
       return result.state;

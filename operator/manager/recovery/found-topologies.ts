@@ -22,12 +22,14 @@ import type { Executor } from "../executor.ts";
 import type { HeartbeatBook } from "../heartbeats.ts";
 import { adoptTopology, isTooLarge, isUnknownEpoch } from "./core/adopt-topology.ts";
 import { riseAboveKnown } from "./core/numbers.ts";
+import type { Doubt } from "./doubt.ts";
 
 export interface FoundTopologiesDeps {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly executor: Executor;
   readonly heartbeats: HeartbeatBook;
+  readonly doubt: Doubt;
   /** How long placement waits for a node to send its newer topology. */
   readonly patienceMs: number;
   /** Whether some members have not reported to this manager yet. */
@@ -136,7 +138,7 @@ export class FoundTopologies {
 
   /** Merges the topology that a node has sent into the metadata. */
   async take(request: ReportTopologyRequest): Promise<ApiReply> {
-    const { clock, executor, heartbeats, logger, isSettling } = this.#deps;
+    const { clock, doubt, executor, heartbeats, logger, isSettling } = this.#deps;
     const decoded = decodeTopology(request.topology);
     if (!decoded.ok) return fault("BadRequest", `topology, ${decoded.path}: ${decoded.message}`, "topology");
     const found = decoded.value;
@@ -160,7 +162,9 @@ export class FoundTopologies {
         wasAccessDeclared: (table) => this.#withAccess.has(table),
       });
       tooLarge = isTooLarge(next);
-      return tooLarge ? current : next;
+      if (tooLarge || next === current) return current;
+      doubt.renew(found.epoch);
+      return next;
     });
     if (tooLarge) {
       const text = `adopting this topology would result in more than ${MAX_TABLES} tables or ${MAX_NODES} nodes`;

@@ -76,6 +76,10 @@ export class MetadataKeys {
   manager(id: string): string {
     return `${this.managers}${id}`;
   }
+  /** The key that lists the managers that were running while the metadata were known to be current. */
+  get continuity(): string {
+    return `${this.#prefix}/continuity`;
+  }
   /** The key that records the last replacement of an etcd member that lost its volume. */
   member(name: string): string {
     return `${this.#prefix}/members/${name}`;

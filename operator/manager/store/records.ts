@@ -92,6 +92,7 @@ const RECORDS = {
   }),
   backup: storedBackupSchema,
   events: z.object({ events: z.array(clusterEventSchema) }),
+  continuity: z.object({ managers: z.array(startIdSchema) }),
   member: z.object({ volumeId: startIdSchema, removedId: z.string(), addedId: z.string() }),
   manager: z.object({
     id: startIdSchema,

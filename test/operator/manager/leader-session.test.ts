@@ -49,6 +49,7 @@ function setUp() {
         clock,
         logger: silentLogger,
         randomHex: (sizeBytes) => "0".repeat(2 * sizeBytes),
+        election: { managers: [], highestEpoch: 0 },
         isLeading: () => true,
         managerUrls: () => [url],
         probeLiveness: async () => "silent",

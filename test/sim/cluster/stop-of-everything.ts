@@ -12,6 +12,7 @@ import { ASYNCHRONOUS, type Cluster, type Shape } from "./cluster.ts";
 import { FAULTS } from "./faults.ts";
 import type { Machine } from "./machine.ts";
 import { MANAGER_HOSTS } from "./managers.ts";
+import { overruleDoubt } from "./synchronous/restore-stories.ts";
 import { Transactions } from "./transactions.ts";
 
 const NEVER_MS = 36_000_000;
@@ -101,7 +102,8 @@ const COURSES: Readonly<Record<string, Course>> = {
       const leader = firstLeader(cluster);
       startManagers(cluster);
       leader.start();
-      await world.pass(8000);
+      await overruleDoubt(cluster);
+      await world.pass(1000);
       await writeAndDie(cluster, leader);
       killManagers(cluster);
       return leader;
@@ -202,12 +204,12 @@ export async function stopOfEverything(cluster: Cluster, seed: number): Promise<
   const others = machines.filter((machine) => machine !== absent);
   startManagers(cluster);
   for (const machine of others) machine.start();
+  // One node of two cannot rule out restored metadata. Every larger cluster must recover without a command.
+  if (machines.length === 2) await overruleDoubt(cluster);
   const isWaiting = () => cluster.slots.some((slot) => cluster.leaderOf(slot) === absent);
   await world.pass(TAKEN_OVER_MS, () => !isWaiting());
   await world.pass(3500);
-  // A new manager that hears no other lease voter gives no lease at first, because its metadata may have been restored.
-  if (machines.length === 2) await world.pass(TAKEN_OVER_MS, () => !cluster.managers.session?.liveness.isEarly);
-  // For the same reason, it lets no follower rejoin an in-sync set at first. Followers that stopped before their leader are out.
+  // A new manager lets no follower rejoin an in-sync set at first. Followers that stopped before their leader are out.
   const lacksMembers = () =>
     cluster.slots.some(({ replicas }) => {
       const memberCount = replicas.filter(({ isSetMember }) => isSetMember).length;

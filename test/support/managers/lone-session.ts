@@ -26,6 +26,7 @@ export async function createLoneSession(
       keys: KEYS,
       logger: silentLogger,
       randomHex: (sizeBytes) => "0".repeat(2 * sizeBytes),
+      election: { managers: [], highestEpoch: 0 },
       isLeading: () => true,
       managerUrls: () => [URL],
       onFailed: (reason) => {

@@ -140,6 +140,7 @@ export class SimulatedManager {
         clock: this.clock,
         logger: silentLogger,
         randomHex: (sizeBytes) => randomHexOf(this.#world.random, sizeBytes),
+        election: this.#election,
         isLeading: () => this.#election.isLeading && this.session === session,
         managerUrls: () => this.#election.managers.map((manager) => manager.url),
         probeLiveness: async () => "silent",

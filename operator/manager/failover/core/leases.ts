@@ -13,7 +13,6 @@ import type { PeerReport } from "../../../../node/meta/api/manager-api.ts";
 import type { NodeId, ReplicaId } from "../../../../node/meta/ids.ts";
 import {
   type Bar,
-  countNeededGrants,
   countNeededPromises,
   DEFAULT_DETECTION_MS,
   type LeaseRules,
@@ -122,7 +121,7 @@ function planGranters(state: ClusterState, reports: NodeReports): Omit<LeaseRule
  * Whether the slot's leader needs a lease to serve. This is true for asynchronous slots.
  * It is also true for a slot that is becoming consistent (`joining`), because its leader may not know of the change yet.
  */
-function needsLease({ consensus }: SlotAssignment): boolean {
+export function needsLease({ consensus }: SlotAssignment): boolean {
   return consensus === undefined || consensus === "joining";
 }
 
@@ -164,15 +163,6 @@ export function isFenced(state: ClusterState, fencing: Fencing, reports: NodeRep
 /** Whether enough lease voters are alive to fence the node by revoking its lease. */
 export function canBeFenced(state: ClusterState, fencing: Fencing, reports: NodeReports): boolean {
   return hasQuorum(state, { ...fencing, promises: reports.isAlive }, reports);
-}
-
-/**
- * Whether half of the other lease voters have reported to this manager. If the metadata were restored, and lack a failover of
- * the node, at least one of these took part in that failover, and has reported a newer topology.
- */
-export function hasHeardVoters(state: ClusterState, node: NodeId, isHeard: (voter: NodeId) => boolean): boolean {
-  const others = (state.settings.leases?.granters ?? []).filter((other) => other !== node && !isRetired(state, other));
-  return others.filter(isHeard).length >= countNeededGrants(others.length);
 }
 
 /** Whether the node's stored topology may be from before the cluster had leases. */

@@ -324,6 +324,7 @@ describe("two faults at once", () => {
     await play.pass(20_000);
     play.node(0).pulse = "gone";
     await play.elect();
+    play.session.doubt.end();
     await play.pass(10_000);
     expect(play.leads).toEqual([8, 8]);
   });

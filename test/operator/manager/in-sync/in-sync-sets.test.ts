@@ -495,22 +495,19 @@ describe("a manager whose metadata may be restored", () => {
     await play.pass(2000);
   });
 
-  test("gives a leader neither a lease nor a drop until half of the other voters have reported, or for seven seconds", async () => {
+  test("gives a leader neither a lease nor a drop until more than half of the voters have reported", async () => {
     const play = await start(3, {}, MANUAL);
     const grant = () => play.session.leadership.grant(play.state, { ...play.node(0), epoch: play.state.epoch });
     for (const number of [1, 2]) play.node(number).pulse = "gone";
     await play.elect();
-    await play.pass(6900);
+    await play.pass(10_000);
     expect([grant(), marksOf(play)]).toEqual([0, "member member"]);
-    await play.pass(200);
-    expect([grant(), marksOf(play)]).toEqual([600, "member out"]);
     play.node(2).pulse = "running";
-    await play.elect();
-    await play.pass(50);
-    expect(grant()).toBe(600);
+    await play.pass(100);
+    expect([grant(), marksOf(play)]).toEqual([600, "member out"]);
   });
 
-  test("of two nodes, lets a successor serve at once if it has heard the failed leader, and otherwise after seven seconds", async () => {
+  test("of two nodes, lets a successor serve at once if it has heard the failed leader", async () => {
     const play = await start(2);
     const grant = () => play.session.leadership.grant(play.state, { ...play.node(1), epoch: play.state.epoch });
     await play.elect();
@@ -518,10 +515,5 @@ describe("a manager whose metadata may be restored", () => {
     play.node(0).pulse = "gone";
     await play.pass(800);
     expect([play.leads, marksOf(play), grant()]).toEqual([[0, 2], "out member", 600]);
-    await play.elect();
-    await play.pass(6950);
-    expect(grant()).toBe(0);
-    await play.pass(50);
-    expect(grant()).toBe(600);
   });
 });

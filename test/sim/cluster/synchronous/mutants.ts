@@ -1,6 +1,7 @@
 /** The mutants of synchronous tables (../mutants.ts). */
 
 import type { Mutant } from "../mutants.ts";
+import { RESTORE_MUTANTS } from "./restore-mutants.ts";
 
 const SYNC_SLOT = "node/replication/in-sync/sync-slot.ts";
 const SYNC_GROUP = "node/replication/in-sync/sync-group.ts";
@@ -132,6 +133,7 @@ export const SYNCHRONOUS_MUTANTS: Readonly<Record<string, Mutant>> = {
     foundBy: /^late/,
     story: "synchronous/leaderLosesLinks",
   },
+  ...RESTORE_MUTANTS,
   "keep-restored-marks": {
     file: "operator/manager/recovery/core/adopt-sets.ts",
     edits: [["hasGoneOn(leader) ? ours : theirs", "true ? ours : theirs"]],

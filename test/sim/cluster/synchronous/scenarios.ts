@@ -19,6 +19,7 @@ import {
   plannedWork,
 } from "./fault-stories.ts";
 import { frozenFollowerAndManagers } from "./freeze-stories.ts";
+import { formerLeaderFirst, halfWithManagers, shapeOfFormerLeader } from "./restore-stories.ts";
 import {
   deathAfterDeath,
   idleFailover,
@@ -63,6 +64,8 @@ const STORIES = new Map<Story, (nodes: number, course: number) => Partial<Shape>
   [staleRequests, (nodes) => ({ ...withWitness(nodes), leaders: "Together" })],
   [transactionBehindCut, () => ({ leaders: "Together", slots: 4 })],
   [restoredMetadata, withWitness],
+  [formerLeaderFirst, shapeOfFormerLeader],
+  [halfWithManagers, () => ({ nodes: 2, replicas: 2 })],
   [deathAfterDeath, () => ({ replicas: 2 })],
   // With small segments, a clean stop may leave no write in the log.
   [damagedDisk, () => ({ planeOptions: { segmentBytes: 1024 * 1024 } })],

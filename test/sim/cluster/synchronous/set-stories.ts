@@ -9,6 +9,7 @@ import type { Machine } from "../machine.ts";
 import { MANAGER_HOSTS } from "../managers.ts";
 import { Transactions } from "../transactions.ts";
 import { snapshotVolume } from "../volume-snapshot.ts";
+import { copyMetadata, overruleDoubt } from "./restore-stories.ts";
 import {
   awaitMark,
   cutLink,
@@ -206,15 +207,6 @@ function isolate(cluster: Cluster, { host }: Machine): () => void {
   };
 }
 
-/** Takes a snapshot of the metadata, and returns a function that restores it. */
-function copyMetadata({ world: { data } }: Cluster): () => void {
-  const copy = [...data.entries.values()].filter(({ lease }) => lease === undefined);
-  return () => {
-    data.apply({ compares: [], writes: [...data.entries.keys()].map((key) => ({ kind: "delete", key })) });
-    data.apply({ compares: [], writes: copy.map(({ key, value }) => ({ kind: "put", key, value })) });
-  };
-}
-
 /** The metadata is restored from a copy in which a follower that has since been dropped is a member, and the leader is dead. */
 export async function restoredMetadata(cluster: Cluster): Promise<void> {
   const { world, sets } = cluster;
@@ -267,6 +259,8 @@ export async function lateAfterRestore(cluster: Cluster, course: number): Promis
   cluster.invariants.forgetTerms();
   reconnectLeader();
   early.start();
+  // The manager sees an unfinished failover, and waits for the late node until the administrator overrules it.
+  await overruleDoubt(cluster);
   await expectWrites(cluster, 30_000);
   sets.isSuspended = false;
   await world.pass(WARM_UP_MS);

@@ -1,0 +1,68 @@
+/** Tests what a manager does while it has heard too few nodes since its election, and how a user ends that. */
+
+import { expect, test } from "vitest";
+import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
+import { ASYNCHRONOUS } from "../../../support/managers/cluster-states.ts";
+import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
+
+const COMMAND = "`pika failover demo-nodes-1 --to demo-nodes-1 --accept-data-loss`";
+
+const notesOf = (play: ScriptedNodes) => play.session.leadership.findings(play.state).map(describeFinding).join("\n");
+const grantOf = (play: ScriptedNodes) =>
+  play.session.leadership.grant(play.state, { ...play.node(1), epoch: play.state.epoch });
+
+/** Starts two nodes, and elects a manager that hears only node 1. */
+async function startInDoubt(table = {}): Promise<ScriptedNodes> {
+  const play = await ScriptedNodes.start(2, { slots: 2, ...table });
+  play.node(0).pulse = "gone";
+  await play.elect();
+  await play.pass(8000);
+  return play;
+}
+
+test.each([{}, ASYNCHRONOUS])("changes no slot and gives no lease until the other node reports: %j", async (table) => {
+  const play = await startInDoubt(table);
+  const { slots } = play;
+  await play.pass(20_000);
+  expect([grantOf(play), play.leads, play.slots]).toEqual([0, [1, 1], slots]);
+  expect(notesOf(play)).toContain(`bring demo-nodes-0 back, or, if the unreachable nodes have stopped, run ${COMMAND}`);
+  play.node(0).pulse = "running";
+  await play.pass(50);
+  expect([grantOf(play), notesOf(play)]).toEqual([600, ""]);
+});
+
+test("sends a topology only to callers that have none, and wakes the others when the doubt ends", async () => {
+  const play = await ScriptedNodes.start(2);
+  const from = play.state.epoch;
+  play.node(0).pulse = "gone";
+  await play.elect();
+  await play.restart(1);
+  expect(play.state.epoch).toBeGreaterThan(from);
+  expect(await play.get("/v1/topology", { from })).toEqual({ kind: "same", epoch: from });
+  expect(await play.get("/v1/topology", { from: 0 })).toMatchObject({ kind: "whole" });
+  const poll = play.session.feed.waitAbove(from, 30_000, new AbortController().signal);
+  play.node(0).pulse = "running";
+  await play.pass(50);
+  await poll;
+  expect(await play.get("/v1/topology", { from })).toMatchObject({ kind: "delta" });
+});
+
+test("refuses a failover and a retirement that do not accept data loss, and names the command that does", async () => {
+  const play = await startInDoubt();
+  const naming = expect.stringContaining(COMMAND);
+  expect(await play.post("/v1/nodes/demo-nodes-0/failover")).toMatchObject({ moved: 0, left: 1, reason: naming });
+  const retired = await play.post("/v1/nodes/demo-nodes-0/retire", { isForced: true });
+  expect(retired).toMatchObject({ error: { code: "HoldsReplicas", message: naming } });
+  const late = { acceptsDataLoss: true, expectedEpoch: play.state.epoch - 1 };
+  expect(await play.post("/v1/nodes/demo-nodes-0/failover", late)).toMatchObject({ error: { code: "EpochChanged" } });
+  expect(grantOf(play)).toBe(0);
+});
+
+test.each([0, 1])("a failover of node %d that accepts data loss ends the doubt", async (number) => {
+  const play = await startInDoubt();
+  const request = { to: play.node(1).nodeId, acceptsDataLoss: true };
+  const reply = await play.post(`/v1/nodes/demo-nodes-${number}/failover`, request);
+  expect(reply).toMatchObject({ left: 0, hasEndedDoubt: true });
+  await play.pass(2000);
+  expect([grantOf(play), play.leads, notesOf(play)]).toEqual([600, [0, 2], ""]);
+});
