@@ -150,6 +150,11 @@ export class Bus {
     return this.#outbound.get(peer)?.hasRoom ?? true;
   }
 
+  /** Whether messages to the peer are being dropped because it is far behind. False for a peer without a link. */
+  hasGap(peer: NodeId): boolean {
+    return this.#outbound.get(peer)?.hasGap ?? false;
+  }
+
   /** Calls `again` once, when a peer that had no room may have some. */
   whenRoom(again: () => void): void {
     this.#roomWaiters.add(again);

@@ -10,6 +10,7 @@ import type { SubscriptionKind } from "../../wire/bus/pubsub.ts";
 export interface Hearer {
   readonly protocol: Protocol;
   push(bytes: Buffer): void;
+  close(why: string): void;
 }
 
 export class Audience {
@@ -38,6 +39,11 @@ export class Audience {
   /** The number of subscribers on all nodes. */
   get count(): number {
     return this.localCount + this.#remoteCount;
+  }
+
+  /** Closes the local subscribers, because they have lost a message. They could not notice that otherwise. */
+  closeLocal(): void {
+    for (const hearer of [...(this.local ?? [])]) hearer.close("a message for it was dropped at a pub/sub limit");
   }
 
   setRemote(node: NodeId, count: number): void {

@@ -8,6 +8,7 @@ import type { KeyEvent } from "../../commands/events/key-events.ts";
 import { hasClass } from "../../meta/event-classes.ts";
 import type { TableId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/changes/announcer.ts";
+import type { Loss } from "../../shard/changes/lost-messages.ts";
 import type { SubscriptionKind } from "../../wire/bus/pubsub.ts";
 import { prefixOf } from "./table-channels.ts";
 
@@ -47,7 +48,6 @@ export function findReach(kind: SubscriptionKind, name: string): { tableName: st
  * Pass `tableName` to get the channel names for subscribers in other tables.
  */
 export function publicationsOf({ event, database, key }: KeyEvent, classes: number, tableName?: string): Publication[] {
-  const place = tableName === undefined ? database : `${tableName}:${database}`;
   const publications: Publication[] = [];
   const add = (channel: string, message: string) =>
     publications.push({
@@ -55,7 +55,17 @@ export function publicationsOf({ event, database, key }: KeyEvent, classes: numb
       channel: Buffer.from(channel, "latin1"),
       message: Buffer.from(message, "latin1"),
     });
-  if (hasClass(classes, "K")) add(`__keyspace@${place}__:${key}`, event);
-  if (hasClass(classes, "E")) add(`__keyevent@${place}__:${event}`, key);
+  if (hasClass(classes, "K")) add(headOf("keyspace", database, tableName) + key, event);
+  if (hasClass(classes, "E")) add(headOf("keyevent", database, tableName) + event, key);
   return publications;
+}
+
+/** Returns the channel that a loss names, or undefined if the message would not have been sent to it. */
+export function channelOf({ kind, database, name }: Loss, classes: number, tableName?: string): string | undefined {
+  if (kind === "channel" || kind === "shard") return tableName === undefined ? name : undefined;
+  return hasClass(classes, kind === "keyspace" ? "K" : "E") ? headOf(kind, database, tableName) + name : undefined;
+}
+
+function headOf(kind: "keyspace" | "keyevent", database: number, tableName: string | undefined): string {
+  return `__${kind}@${tableName === undefined ? database : `${tableName}:${database}`}__:`;
 }

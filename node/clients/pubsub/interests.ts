@@ -7,7 +7,7 @@
 import type { Bus, Topic } from "../../calls/bus.ts";
 import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
-import { type Interest, interestsCodec, SUBSCRIPTION_KINDS, type SubscriptionKind } from "../../wire/bus/pubsub.ts";
+import { type Interest, interestsCodec, type SubscriptionKind } from "../../wire/bus/pubsub.ts";
 import type { Audience, Hearer } from "./audience.ts";
 import { isOfVisitors } from "./event-channels.ts";
 import { TableChannels } from "./table-channels.ts";
@@ -122,9 +122,7 @@ export class Interests {
   }
 
   *#all(): Iterable<Audience> {
-    for (const { audiences } of this.#tables.values()) {
-      for (const kind of SUBSCRIPTION_KINDS) yield* audiences[kind].values();
-    }
+    for (const channels of this.#tables.values()) yield* channels.all();
   }
 }
 

@@ -9,6 +9,7 @@
  *    Another group that waits for a follower neither delays nor drops it.
  * 2. The messages of one group keep their order. So do those of one slot, even if the slot moves to another group.
  * 3. A client's PUBLISH waits for the table's earlier commits, and so for the earlier messages.
+ * 4. If a message is dropped at a limit, its subscribers on this node are closed before any later message is sent.
  */
 
 import { BoundedQueue } from "../../base/bounded-queue.ts";
@@ -16,7 +17,8 @@ import type { Backlog } from "../../calls/scheduling/backlog.ts";
 import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
-import type { Publication } from "../../shard/changes/announcer.ts";
+import type { Announcement, Publication } from "../../shard/changes/announcer.ts";
+import { type Loss, LostMessages } from "../../shard/changes/lost-messages.ts";
 import type { Leadership } from "../../shard/replica/leaderships.ts";
 
 /**
@@ -39,13 +41,15 @@ export interface OutboxDeps {
   /** Called after queued messages were sent outside a command, so that the owner can flush them. */
   readonly onSent: () => void;
   readonly onDropped: () => void;
+  /** Closes the subscribers that have lost a message. */
+  readonly closeSubscribers: (loss: Loss) => void;
 }
 
 /**
- * A script's message, a keyspace event, or a callback that performs a client's PUBLISH.
+ * A script's message, a keyspace event, a record of dropped ones, or a callback that performs a client's PUBLISH.
  * A connection has at most one such callback queued.
  */
-type Item = Publication | KeyEvent | (() => void);
+type Item = Announcement | (() => void);
 
 /** Items that were added in one turn, and wait for the same commit. */
 interface Batch {
@@ -71,6 +75,9 @@ export class Outbox {
   #batchCount = 0;
   #unreleasedCount = 0;
   #spentSteps = 0;
+  /** The record in `#ready` that takes further losses, and the rest of the one that has left `#ready`. */
+  #lost: LostMessages | undefined;
+  #closing: Iterator<Loss, void> | undefined;
 
   constructor(deps: OutboxDeps) {
     this.#deps = deps;
@@ -85,7 +92,7 @@ export class Outbox {
    * Queues a message of `slot`, to be sent once this turn's writes in that slot are logged or committed.
    * If the turn is undone or its commit fails, the message is dropped.
    */
-  add(item: Publication | KeyEvent, slot: number): void {
+  add(item: Announcement, slot: number): void {
     const leadership = this.#deps.leadershipOf(slot);
     const before = this.#lastOfSlot.get(slot);
     if (this.#openTurn !== this.#deps.turn.number) this.#open.clear();
@@ -151,7 +158,7 @@ export class Outbox {
     for (const item of items) {
       if (typeof item === "function") this.#ready.push(item, 0);
       else if (!isLogged) continue;
-      else if (this.#ready.weight > MAX_WAITING_BYTES) this.#deps.onDropped();
+      else if (item instanceof LostMessages || this.#ready.weight > MAX_WAITING_BYTES) this.#drop(item);
       else
         this.#ready.push(
           item,
@@ -162,11 +169,28 @@ export class Outbox {
     this.#deps.onSent();
   }
 
+  /** Finding the subscribers costs as much as sending, so a loss waits in the queue like a message. */
+  #drop(item: Announcement): void {
+    this.#deps.onDropped();
+    if (this.#lost === undefined) {
+      this.#lost = new LostMessages();
+      this.#ready.push(this.#lost, 0);
+    }
+    this.#lost.add(item);
+  }
+
   #sendReady(): void {
     while (this.#spentSteps < SLICE_STEPS) {
+      const loss = this.#closing?.next().value;
+      if (loss !== undefined) {
+        this.#deps.closeSubscribers(loss);
+        continue;
+      }
+      this.#closing = undefined;
       const item = this.#ready.shift();
       if (item === undefined) return;
       if (typeof item === "function") item();
+      else if (item instanceof LostMessages) [this.#lost, this.#closing] = [undefined, item.take()];
       else this.#deps.send(item);
     }
   }

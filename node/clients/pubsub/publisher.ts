@@ -6,6 +6,7 @@
  * 1. The messages that one table publishes on this node reach each subscriber at most once, in the order of outbox.ts.
  * 2. A PUBLISH waits while its table has too much queued for a live destination node.
  *    The bus therefore never drops a PUBLISH, however many clients publish.
+ * 3. A subscriber that loses a message to a limit is closed, on whichever node it is.
  */
 
 import type { Bus } from "../../calls/bus.ts";
@@ -13,11 +14,12 @@ import type { Backlog } from "../../calls/scheduling/backlog.ts";
 import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
-import type { Publication } from "../../shard/changes/announcer.ts";
+import type { Announcement, Publication } from "../../shard/changes/announcer.ts";
+import type { Loss } from "../../shard/changes/lost-messages.ts";
 import type { Leadership } from "../../shard/replica/leaderships.ts";
-import { MAX_NAME_BYTES, type SentPublication } from "../../wire/bus/pubsub.ts";
+import { type LossNotice, MAX_NAME_BYTES, type SentPublication } from "../../wire/bus/pubsub.ts";
 import type { Audience } from "./audience.ts";
-import { publicationsOf, visitorsOf } from "./event-channels.ts";
+import { channelOf, publicationsOf, visitorsOf } from "./event-channels.ts";
 import type { Interests } from "./interests.ts";
 import { LocalDelivery } from "./local-delivery.ts";
 import { Outbox } from "./outbox.ts";
@@ -40,12 +42,14 @@ export interface PublisherDeps {
   readonly classesOf: (table: TableId) => number;
   readonly nameOf: (table: TableId) => string | undefined;
   /** Returns the slot whose write has caused an event or a script's message. */
-  readonly slotOf: (table: TableId, what: Publication | KeyEvent) => number;
+  readonly slotOf: (table: TableId, what: Announcement) => number;
   readonly leadershipOf: (table: TableId, slot: number) => Leadership | undefined;
 }
 
 /** The result of PUBLISH: the number of subscribers, or an error text. */
 export type Published = number | string;
+
+type Addressed = Pick<Publication, "channel" | "isSharded">;
 
 export class Publisher {
   /** Messages that were sent from this node to at least one listener. */
@@ -61,7 +65,10 @@ export class Publisher {
   constructor(interests: Interests, deps: PublisherDeps) {
     this.#interests = interests;
     this.#deps = deps;
-    this.#remote = new RemoteDelivery(deps, (sent) => this.#take(sent));
+    this.#remote = new RemoteDelivery(deps, {
+      take: (sent) => this.#take(sent),
+      close: (notice) => this.#closeNamed(notice),
+    });
   }
 
   get deliveredCount(): number {
@@ -85,7 +92,7 @@ export class Publisher {
     return audiences === undefined ? TOO_DEAR : countOf(audiences);
   }
 
-  announce(table: TableId, what: Publication | KeyEvent): void {
+  announce(table: TableId, what: Announcement): void {
     if (this.isHeard(table)) this.#outboxOf(table).add(what, this.#deps.slotOf(table, what));
   }
 
@@ -120,7 +127,7 @@ export class Publisher {
    * Returns the subscribed channels and patterns that match a message. The cost of matching and delivery counts against the
    * table's time slice. Returns undefined if matching exceeded MAX_MATCH_STEPS, and nobody gets the message then.
    */
-  #findAudiences(table: TableId, publication: Publication, space = table): readonly Audience[] | undefined {
+  #findAudiences(table: TableId, publication: Addressed, space = table): readonly Audience[] | undefined {
     const audiences = this.#match(space, publication);
     const matchSteps = MAX_MATCH_STEPS - this.#work.leftSteps;
     this.#outboxOf(table).spend(MESSAGE_STEPS + matchSteps + DELIVERY_STEPS * countOf(audiences ?? []));
@@ -130,17 +137,62 @@ export class Publisher {
   #sendEvent(table: TableId, event: KeyEvent): void {
     const classes = this.#deps.classesOf(table);
     this.#sendAll(table, publicationsOf(event, classes));
-    const space = visitorsOf(table);
-    const name = this.#interests.of(space) && this.#deps.nameOf(table);
-    if (name !== undefined) this.#sendAll(table, publicationsOf(event, classes, name), space);
+    const name = this.#findVisitedName(table);
+    if (name !== undefined) this.#sendAll(table, publicationsOf(event, classes, name), visitorsOf(table));
+  }
+
+  /** Returns the table's name if clients of other tables listen to its events. */
+  #findVisitedName(table: TableId): string | undefined {
+    return this.#interests.of(visitorsOf(table)) && this.#deps.nameOf(table);
   }
 
   #sendAll(table: TableId, publications: readonly Publication[], space = table): void {
     for (const publication of publications) {
       const audiences = this.#findAudiences(table, publication, space);
-      if (audiences === undefined) this.#droppedCount++;
-      else this.#send(table, audiences, publication);
+      if (audiences === undefined) {
+        this.#droppedCount++;
+        this.#close(this.#listCandidates(space, publication, false));
+      } else this.#send(table, audiences, publication);
     }
+  }
+
+  #closeSubscribers(table: TableId, loss: Loss): void {
+    const closeIn = (space: TableId, tableName?: string) => {
+      const name = channelOf(loss, this.#deps.classesOf(table), tableName);
+      if (name === undefined) return;
+      const lost = { channel: Buffer.from(name, "latin1"), isSharded: loss.kind === "shard" };
+      const exact = loss.isPrefix ? undefined : this.#findAudiences(table, lost, space);
+      this.#close(exact ?? this.#listCandidates(space, lost, loss.isPrefix));
+    };
+    closeIn(table);
+    const name = this.#findVisitedName(table);
+    if (name !== undefined) closeIn(visitorsOf(table), name);
+  }
+
+  #close(audiences: readonly Audience[]): void {
+    this.#local.flush();
+    for (const audience of audiences) {
+      this.#remote.close(audience);
+      audience.closeLocal();
+    }
+  }
+
+  /** Closes the local subscribers that have lost another node's messages. */
+  #closeNamed({ tables, audiences }: LossNotice): void {
+    for (const { table, kind, name } of audiences) {
+      this.#interests
+        .of(table as TableId)
+        ?.audiences[kind].get(name)
+        ?.closeLocal();
+    }
+    for (const table of tables) {
+      for (const audience of this.#interests.of(table as TableId)?.all() ?? []) audience.closeLocal();
+    }
+  }
+
+  #listCandidates(table: TableId, { channel, isSharded }: Addressed, isPrefix: boolean): readonly Audience[] {
+    const name = channel.toString("latin1", 0, MAX_NAME_BYTES + 1);
+    return this.#interests.of(table)?.listCandidates(name, { isSharded, isPrefix }) ?? [];
   }
 
   #send(table: TableId, audiences: readonly Audience[], publication: Publication): void {
@@ -150,7 +202,7 @@ export class Publisher {
     this.#remote.send(table, audiences, publication);
   }
 
-  #match(table: TableId, { channel, isSharded }: Publication): readonly Audience[] | undefined {
+  #match(table: TableId, { channel, isSharded }: Addressed): readonly Audience[] | undefined {
     const work = this.#work;
     work.leftSteps = MAX_MATCH_STEPS;
     const audiences = this.#interests.of(table)?.match(channel, isSharded, work) ?? [];
@@ -187,6 +239,7 @@ export class Publisher {
         this.#remote.flush();
       },
       onDropped: () => this.#droppedCount++,
+      closeSubscribers: (loss) => this.#closeSubscribers(table, loss),
     });
     this.#outboxes.set(table, outbox);
     return outbox;

@@ -8,7 +8,7 @@ import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
 import { type SlotLayout, slotOf } from "../../meta/slot.ts";
 import type { WorkingMemory } from "../../resp/working-memory.ts";
-import type { Announcer, Publication } from "../../shard/changes/announcer.ts";
+import type { Announcement, Announcer, Publication } from "../../shard/changes/announcer.ts";
 import { EventSettings } from "./event-settings.ts";
 import { Interests } from "./interests.ts";
 import { Publisher } from "./publisher.ts";
@@ -74,7 +74,7 @@ export class PubSub implements Announcer {
     return this.publisher.countListeners(table, publication);
   }
 
-  announce(table: TableId, what: Publication | KeyEvent): void {
+  announce(table: TableId, what: Announcement): void {
     this.publisher.announce(table, what);
   }
 

@@ -5,6 +5,7 @@
  * If a node lags, a client's PUBLISH waits for it. Keyspace events and messages from scripts cannot wait, so they are queued.
  * Each table gets a share of that queue, and its messages beyond the share are dropped.
  * This keeps one table from overflowing the cluster bus, which would drop the messages of all tables.
+ * A node closes its subscribers that have lost a message in either way. Messages for a node without a link are lost silently.
  */
 
 import { SharedLimit } from "../../base/shared-limit.ts";
@@ -13,8 +14,9 @@ import { NO_DEPENDENCY } from "../../calls/replies/dependencies.ts";
 import type { Turn } from "../../calls/scheduling/turn.ts";
 import type { NodeId, TableId } from "../../meta/ids.ts";
 import type { Publication } from "../../shard/changes/announcer.ts";
-import { publicationsCodec, type SentPublication } from "../../wire/bus/pubsub.ts";
+import { type LossNotice, publicationsCodec, type SentPublication } from "../../wire/bus/pubsub.ts";
 import type { Audience } from "./audience.ts";
+import { LossNotices } from "./loss-notices.ts";
 
 /** A frame that reaches this size is sent at once, instead of at the end of the turn. */
 const FRAME_BYTES = 256 * 1024;
@@ -32,6 +34,8 @@ const FRAME_OVERHEAD_BYTES = 128;
 
 interface Frame {
   readonly publications: (SentPublication & { readonly patterns: string[] })[];
+  /** The audiences that get any of `publications`. */
+  readonly audiences: Set<Audience>;
   sizeBytes: number;
   /**
    * The message that was last added to `publications`.
@@ -42,20 +46,28 @@ interface Frame {
   queuedBytes?: Map<TableId, number>;
 }
 
+/** Handles what other nodes send to this node's subscribers. */
+interface Receiver {
+  readonly take: (sent: readonly SentPublication[]) => void;
+  readonly close: (notice: LossNotice) => void;
+}
+
 export class RemoteDelivery {
   /** The number of messages that were dropped because their destination node was lagging too far behind. */
   droppedCount = 0;
   readonly #bus: Bus;
   readonly #turn: Turn;
   readonly #topic: Topic<readonly SentPublication[]>;
+  readonly #notices: LossNotices;
   readonly #frames = new Map<NodeId, Frame>();
   readonly #queues = new Map<NodeId, SharedLimit>();
   #isDue = false;
 
-  constructor(deps: { readonly bus: Bus; readonly turn: Turn }, take: (sent: readonly SentPublication[]) => void) {
+  constructor(deps: { readonly bus: Bus; readonly turn: Turn }, { take, close }: Receiver) {
     this.#bus = deps.bus;
     this.#turn = deps.turn;
     this.#topic = deps.bus.open("publications", publicationsCodec, { take: (_from, sent) => take(sent) });
+    this.#notices = new LossNotices(deps.bus, close);
   }
 
   /**
@@ -70,6 +82,7 @@ export class RemoteDelivery {
         const isBehind = !this.#bus.hasRoom(node);
         if (isBehind && this.#frames.get(node)?.last !== publication && !this.#mayQueue(node, table, publication)) {
           refused = (refused ?? new Set<NodeId>()).add(node);
+          this.#noteLoss(node, audience);
           continue;
         }
         const frame = this.#frameOf(node);
@@ -83,6 +96,11 @@ export class RemoteDelivery {
       frame.last = undefined;
       if (frame.sizeBytes >= FRAME_BYTES) this.#sendFrame(node, frame);
     }
+  }
+
+  /** Has the other nodes close their subscribers in `audience`, after the messages that are queued for them. */
+  close(audience: Audience): void {
+    for (const node of audience.remote?.keys() ?? []) this.#noteLoss(node, audience);
   }
 
   /**
@@ -108,10 +126,16 @@ export class RemoteDelivery {
     this.#bus.flush();
   };
 
+  #noteLoss(node: NodeId, audience: Audience): void {
+    this.#notices.add(node, audience);
+    // The notice leaves behind the node's next frame, so there must be one.
+    this.#frameOf(node);
+  }
+
   #frameOf(node: NodeId): Frame {
     let frame = this.#frames.get(node);
     if (frame === undefined) {
-      frame = { publications: [], sizeBytes: 0, last: undefined };
+      frame = { publications: [], audiences: new Set(), sizeBytes: 0, last: undefined };
       this.#frames.set(node, frame);
       if (!this.#isDue) this.#turn.whenSafe(NO_DEPENDENCY, this.flush);
       this.#isDue = true;
@@ -136,9 +160,13 @@ export class RemoteDelivery {
     this.#queueOf(node).add(table, chargedBytes);
   }
 
-  #sendFrame(node: NodeId, { publications, queuedBytes }: Frame): void {
+  #sendFrame(node: NodeId, { publications, audiences, queuedBytes }: Frame): void {
     this.#frames.delete(node);
-    if (!this.#topic.send(node, publications)) this.droppedCount += publications.length;
+    if (publications.length > 0 && !this.#topic.send(node, publications)) {
+      this.droppedCount += publications.length;
+      if (this.#bus.hasGap(node)) for (const audience of audiences) this.#notices.add(node, audience);
+    }
+    this.#notices.send(node);
     if (queuedBytes !== undefined) this.#releaseWhenConfirmed(node, queuedBytes);
   }
 
@@ -157,7 +185,9 @@ function sizeOf({ channel, message }: Publication): number {
   return HEADER_BYTES + channel.length + message.length;
 }
 
-function addTo(frame: Frame, { table, kind, name }: Audience, publication: Publication): void {
+function addTo(frame: Frame, audience: Audience, publication: Publication): void {
+  const { table, kind, name } = audience;
+  frame.audiences.add(audience);
   if (frame.last !== publication) {
     const { isSharded, channel, message } = publication;
     frame.last = publication;

@@ -87,6 +87,10 @@ export class Subscriber implements SessionPubSub, Hearer {
     this.#session.receiver?.push(bytes);
   }
 
+  close(why: string): void {
+    this.#session.receiver?.close(why);
+  }
+
   count(kind: SubscriptionKind): number {
     return this.#held[kind]?.size ?? 0;
   }
@@ -160,13 +164,13 @@ export class Subscriber implements SessionPubSub, Hearer {
    * The client then reconnects, instead of waiting forever for messages.
    */
   closeIfTableIsGone(): void {
-    if (this.#table?.exists === false) this.#session.receiver?.close("the table of its subscriptions was deleted");
+    if (this.#table?.exists === false) this.close("the table of its subscriptions was deleted");
   }
 
   /** Closes the connection if it may no longer enter the table of its subscriptions. */
   closeIfShutOut(couldEnter: (table: TableView) => boolean): void {
     if (this.#table === undefined || couldEnter(this.#table)) return;
-    this.#session.receiver?.close("the table of its subscriptions needs a password that it has not given");
+    this.close("the table of its subscriptions needs a password that it has not given");
   }
 
   publish(publication: Publication): Published | Promise<Published> {

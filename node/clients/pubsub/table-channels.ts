@@ -5,7 +5,7 @@
 
 import { type ByteRange, type GlobWork, matchesGlob } from "../../datatypes/glob.ts";
 import type { TableId } from "../../meta/ids.ts";
-import { MAX_NAME_BYTES, type SubscriptionKind } from "../../wire/bus/pubsub.ts";
+import { MAX_NAME_BYTES, SUBSCRIPTION_KINDS, type SubscriptionKind } from "../../wire/bus/pubsub.ts";
 import { Audience } from "./audience.ts";
 
 /** The maximum length of the literal prefix by which a pattern is indexed. */
@@ -73,6 +73,27 @@ export class TableChannels {
       }
     }
     return found;
+  }
+
+  /**
+   * Returns the audiences that may get a message, judging each pattern by its literal prefix alone.
+   * With `isPrefix`, the message's channel only begins with `name`.
+   */
+  listCandidates(name: string, { isSharded, isPrefix }: { isSharded: boolean; isPrefix: boolean }): Audience[] {
+    const named = this.audiences[isSharded ? "shard" : "channel"];
+    const channels = isPrefix ? named.keys().filter((channel) => channel.startsWith(name)) : [name];
+    const found = [...channels].flatMap((channel) => named.get(channel) ?? []);
+    for (const byPrefix of isSharded ? [] : this.#patterns.values()) {
+      for (const [literal, patterns] of byPrefix) {
+        const mayMatch = name.startsWith(literal) || (isPrefix && literal.startsWith(name));
+        if (mayMatch) for (const audience of patterns.keys()) found.push(audience);
+      }
+    }
+    return found;
+  }
+
+  *all(): Iterable<Audience> {
+    for (const kind of SUBSCRIPTION_KINDS) yield* this.audiences[kind].values();
   }
 
   #file(audience: Audience): void {

@@ -2,6 +2,7 @@
 
 import type { KeyEvent } from "../../commands/events/key-events.ts";
 import type { TableId } from "../../meta/ids.ts";
+import type { LostMessages } from "./lost-messages.ts";
 
 /** A message to publish. Its buffers must not be modified. */
 export interface Publication {
@@ -9,6 +10,8 @@ export interface Publication {
   readonly channel: Buffer;
   readonly message: Buffer;
 }
+
+export type Announcement = Publication | KeyEvent | LostMessages;
 
 export interface Announcer {
   /**
@@ -19,8 +22,9 @@ export interface Announcer {
   /**
    * Queues a message or keyspace event. Call it after the commit.
    * The message is sent once the turn's entries are logged, and dropped if the turn is rolled back.
+   * For LostMessages, their subscribers are closed at that moment.
    */
-  announce(table: TableId, what: Publication | KeyEvent): void;
+  announce(table: TableId, what: Announcement): void;
   /** Whether any table has keyspace notifications switched on. */
   readonly hasEventClasses: boolean;
   /** Returns the table's enabled event classes (meta/event-classes.ts), or 0 while the table has no subscribers. */

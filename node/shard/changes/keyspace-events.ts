@@ -16,12 +16,13 @@ import type { Announcer } from "./announcer.ts";
 /** How much of a reply is inspected to derive events. It is enough for the reply's type, and for an integer. */
 export const REPLY_HEAD_BYTES = 24;
 const NOTHING = (): void => {};
+const NO_EVENTS: readonly KeyEvent[] = [];
 
 export class KeyspaceEvents {
   /** Publishes the events of the last command that was run. Call it only after that command has been committed. */
   announceLast = NOTHING;
-  /** The number of events that `announceLast` would publish. */
-  lastCount = 0;
+  /** The events that `announceLast` would publish. */
+  last = NO_EVENTS;
   readonly #node: { readonly announcer: Announcer | undefined };
 
   constructor(node: { readonly announcer: Announcer | undefined }) {
@@ -42,7 +43,7 @@ export class KeyspaceEvents {
   run(table: TableId, command: EventSource & Pick<DataCommand, "execute">, context: DataContext): typeof BLOCK | void {
     const classes = this.#classesFor(table, command);
     this.announceLast = NOTHING;
-    this.lastCount = 0;
+    this.last = NO_EVENTS;
     if (classes === 0) return command.execute(context);
     const { argv, reply } = context;
     const mark = reply.mark();
@@ -50,7 +51,7 @@ export class KeyspaceEvents {
     if (command.execute({ ...context, tx: journal }) === BLOCK) return BLOCK;
     const head = reply.buf.subarray(mark, Math.min(reply.length, mark + REPLY_HEAD_BYTES));
     const events = findEvents({ command, argv, journal, reply: head }, classes);
-    this.lastCount = events.length;
+    this.last = events;
     if (events.length > 0) this.announceLast = () => this.#announce(table, events);
   }
 

@@ -17,6 +17,7 @@ import { OperatingError } from "../../base/errors.ts";
 import { Prng } from "../../base/prng.ts";
 import { drawByWeight } from "../../base/weighted-draw.ts";
 import { appendGroup } from "../../binlog/group-writer.ts";
+import type { KeyEvent } from "../../commands/events/key-events.ts";
 import { slotInTransaction } from "../../commands/keys/key-search.ts";
 import type { ScanCursors } from "../../commands/keys/scan-cursors.ts";
 import { splitCommand } from "../../commands/multi-slot/fan-out.ts";
@@ -47,6 +48,7 @@ import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { headerNumber, isErrorReply } from "../../resp/reply-scan.ts";
 import type { WorkingMemory } from "../../resp/working-memory.ts";
+import { LostMessages } from "../changes/lost-messages.ts";
 import type { BatchStep } from "../executor.ts";
 import type { CallLoads } from "../misses/call-loads.ts";
 import { dryRun, isInMemory, mayReadMuch } from "../misses/dry-run.ts";
@@ -75,7 +77,7 @@ const SHORT_BATCH_MS = 30;
 const UNTIMED_COMMANDS = 32;
 /** A transaction that moves a value above this size to another slot restarts as a `LastingRun`, which spans several turns. */
 const SHORT_PAGED_BYTES = 8 * 1024 * 1024;
-/** The most keyspace events that a run buffers until its commit. Further events are dropped, as they would be in the send queue. */
+/** The most keyspace events that a run buffers until its commit. Further events are dropped, and their subscribers closed. */
 const MAX_EVENTS = 262_144;
 
 export interface RunRequest {
@@ -148,6 +150,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
   /** The bytes that the commit will copy for the values that are logged as pages. */
   #commitBytes = 0;
   #eventCount = 0;
+  #lostEvents: LostMessages | undefined;
   #afterCommit: (() => void)[] | undefined;
   /** Whether the running script's commands are refused if they would grow a full table. */
   #isScriptLimited = false;
@@ -559,9 +562,19 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     const { context, events } = this.#node;
     if (!events.isOn) return command.execute(context);
     const result = events.run(this.#home.log.table, command, context);
-    if (events.lastCount > 0 && this.#eventCount < MAX_EVENTS) this.afterCommit(events.announceLast);
-    this.#eventCount += events.lastCount;
+    if (this.#eventCount >= MAX_EVENTS) for (const event of events.last) this.#dropEvent(event);
+    else if (events.last.length > 0) this.afterCommit(events.announceLast);
+    this.#eventCount += events.last.length;
     return result;
+  }
+
+  #dropEvent(event: KeyEvent): void {
+    if (this.#lostEvents === undefined) {
+      const lost = new LostMessages();
+      this.afterCommit(() => this.#node.announcer?.announce(this.#home.log.table, lost));
+      this.#lostEvents = lost;
+    }
+    this.#lostEvents.add(event);
   }
 
   /** Runs and logs the command once in each slot, with the keys of that slot. */

@@ -20,6 +20,7 @@ export const TOPICS = {
   eventSettings: 7,
   quota: 8,
   scanCursors: 9,
+  losses: 10,
   scriptDenials: 16,
 } as const;
 

@@ -26,9 +26,11 @@ const NAME: Layout<string> = {
   },
 };
 
+const KIND = oneOf("kind of subscription", SUBSCRIPTION_KINDS);
+
 const INTEREST = record({
   table: U32,
-  kind: oneOf("kind of subscription", SUBSCRIPTION_KINDS),
+  kind: KIND,
   name: NAME,
   /** The current number of subscribers on the sending node. */
   count: VARINT,
@@ -36,6 +38,16 @@ const INTEREST = record({
 export type Interest = ValueOf<typeof INTEREST>;
 
 export const interestsCodec = untilEnd(INTEREST);
+
+/**
+ * Names the receiver's subscriptions that have lost a message. Every subscription of one of `tables` may have.
+ * Example: only the channel `c` in table 1 = `00  01  00 00 00 01  00  01 63`.
+ */
+export const lossNoticeCodec = record({
+  tables: list(U32),
+  audiences: list(record({ table: U32, kind: KIND, name: NAME })),
+});
+export type LossNotice = ValueOf<typeof lossNoticeCodec>;
 
 export interface SentPublication {
   readonly table: number;

@@ -1,7 +1,12 @@
 import * as fc from "fast-check";
 import { busMessageCodec } from "../../../../node/wire/bus/bus.ts";
 import { eventSettingsCodec } from "../../../../node/wire/bus/event-settings.ts";
-import { interestsCodec, publicationsCodec, SUBSCRIPTION_KINDS } from "../../../../node/wire/bus/pubsub.ts";
+import {
+  interestsCodec,
+  lossNoticeCodec,
+  publicationsCodec,
+  SUBSCRIPTION_KINDS,
+} from "../../../../node/wire/bus/pubsub.ts";
 import { anyBytes, anyU16, anyU32, anyU64, describeCodec } from "../../../support/replication/codec-suite.ts";
 
 const anyName = anyBytes.map((bytes) => bytes.toString("latin1"));
@@ -47,4 +52,19 @@ describeCodec({
     }),
     { maxLength: 4 },
   ),
+});
+
+describeCodec({
+  name: "loss notice",
+  codec: lossNoticeCodec,
+  golden: {
+    message: { tables: [], audiences: [{ table: 1, kind: "channel", name: "c" }] },
+    hex: "00 01 00000001 00 0163",
+  },
+  arbitrary: fc.record({
+    tables: fc.array(anyU32, { maxLength: 3 }),
+    audiences: fc.array(fc.record({ table: anyU32, kind: fc.constantFrom(...SUBSCRIPTION_KINDS), name: anyName }), {
+      maxLength: 4,
+    }),
+  }),
 });
