@@ -53,6 +53,8 @@ const UNWRITABLE = "MISCONF this node's database is damaged and accepts no write
 const GIB = 1024 * 1024 * 1024;
 /** Recovery reads at most about this much log. */
 const DEFAULT_PINNED_LOG_BYTES = GIB / 2;
+/** The index of the log that waits for the archiver may take this much memory, as a fraction of the cache's size. */
+const ARCHIVE_INDEX_SHARE = 1 / 4;
 const STUB_MISMATCH =
   "a stub differed from the database, so the slot reads before every write until a restart: run `pika verify`, and report this bug";
 
@@ -103,6 +105,8 @@ export interface DataPlaneDeps {
   readonly measureSystem?: MeasureSystem;
   /** Publishes which command is running, so that the liveness probe's thread can report it. */
   readonly activity?: Activity | undefined;
+  /** See `RecoveryOptions.onProgress`. */
+  readonly onRecoveryProgress?: () => void;
   /** Generates the seeds of random commands, such as SPOP. */
   readonly seeds: Prng;
   /** Looks up the command for an argument list. Returns an error text for an unknown name or a wrong number of arguments. */
@@ -295,9 +299,9 @@ export class DataPlane implements Service {
     log.start();
     this.#openSyncMark();
     await host.dropLeftovers();
+    this.#logTrimmer?.start();
     this.#room.start();
     this.engine.start();
-    this.#logTrimmer?.start();
     const replayedCount = await replayAtStart(
       { node, shards, clock },
       {
@@ -375,6 +379,7 @@ export class DataPlane implements Service {
         identity,
         fsync,
         storedSlots,
+        onProgress: this.#deps.onRecoveryProgress,
         ...(segmentBytes === undefined ? {} : { segmentBytes }),
       },
       {
@@ -456,6 +461,8 @@ export class DataPlane implements Service {
       {
         followerBytes: this.#options.followerLogBytes ?? nodeOptions.followerLogBytes.default,
         copyBytes: this.#options.copyLogBytes ?? nodeOptions.copyLogBytes.default,
+        archiveBytes: Number.POSITIVE_INFINITY,
+        archiveIndexBytes: ARCHIVE_INDEX_SHARE * this.#options.cacheBytes,
         pinnedBytes: this.#options.pinnedLogBytes ?? DEFAULT_PINNED_LOG_BYTES,
       },
       {
@@ -474,6 +481,7 @@ export class DataPlane implements Service {
         },
       },
     );
+    room.measureArchiveLog = () => this.logTrimmer.archiveLogBytes;
     return { node, shards, host };
   }
 }

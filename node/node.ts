@@ -344,6 +344,7 @@ class PikaNode implements RunningNode {
           return counters && { ...counters, coreWaitMs: measureCoreWaitMs() };
         },
         activity: this.#http?.activity,
+        onRecoveryProgress: () => this.#http?.noteProgress(),
         seeds: new Prng(randomBytes(4).readUInt32LE()),
         resolve: (argv) => registry.resolve(argv),
         logger: this.#log,

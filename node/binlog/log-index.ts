@@ -5,7 +5,7 @@
  * entries, called "marks".
  * A reader finds any other entry by reading record headers from the preceding mark on.
  * Marks are at least 2 KiB apart in the newest segments, which restarts and lagging followers read.
- * In older segments, they are at least 64 KiB apart.
+ * In older segments, they are at least 64 KiB apart. Far back in the log, where only an archiver reads, busy slots keep fewer still.
  *
  * Invariants:
  * - A slot's ranges are in file order and in index order, without gaps or overlaps.
@@ -14,6 +14,7 @@
  */
 
 import { assert } from "../base/assert.ts";
+import { findFirst } from "../base/find-first.ts";
 import type { ReplicaId, TableId } from "../meta/ids.ts";
 import type { GroupLink } from "./group-link.ts";
 
@@ -29,6 +30,15 @@ export const MARK_EVERY_BYTES = 2 * 1024;
  */
 const OLD_MARK_EVERY_BYTES = 64 * 1024;
 const DENSE_SEGMENTS = 4;
+/**
+ * Behind the newest FAR_BYTES of the log, a range whose marks let a reader skip little is thinned to FAR_MARK_EVERY_BYTES.
+ * Otherwise the index of 64 busy slots would take 16 MiB for each GiB that waits for the archiver, instead of half a MiB.
+ */
+const FAR_BYTES = 2 * 1024 ** 3;
+const FAR_MARK_EVERY_BYTES = 4 * 1024 * 1024;
+/** The approximate memory of a range without its marks, and of a mark. */
+const RANGE_BYTES = 250;
+const MARK_BYTES = 16;
 
 /** One file of the log. */
 export interface Segment {
@@ -37,6 +47,8 @@ export interface Segment {
   /** The file's size up to the end of its last complete record. It grows as records are appended. */
   sizeBytes: number;
   recordCount: number;
+  /** The memory of the segment's ranges. It is set once the segment is FAR_BYTES behind the log's end. */
+  indexBytes?: number;
 }
 
 /** The entries of one slot and term in one segment. */
@@ -54,6 +66,8 @@ export interface SlotRange {
   readonly markIndexes: number[];
   readonly markOffsets: number[];
   lastMarkOffset: number;
+  /** Whether the slot has entries all over the range, although its marks are far apart. */
+  isBusy: boolean;
 }
 
 /** The position of a slot's log: its last entry. */
@@ -74,6 +88,8 @@ export class SlotLog {
   crc = 0;
   /** The term of the entries that this node makes while it leads. */
   leadTerm = 0;
+  /** The log's last entry when this node began to lead in `leadTerm`. */
+  leadOrigin = { term: 0, index: 0 };
   /**
    * Returns the entry of another slot on which this slot's next entry depends, if any.
    * A new leader keeps the next entry only if it also has that other entry.
@@ -148,6 +164,7 @@ export class SlotLog {
         markIndexes: [index],
         markOffsets: [offset],
         lastMarkOffset: offset,
+        isBusy: false,
       });
     } else {
       last.lastIndex = index;
@@ -191,6 +208,12 @@ export class SlotLog {
     return this.ranges[0]?.firstIndex ?? this.index + 1;
   }
 
+  /** Returns the position in `ranges` of the first range that ends at or after `index`, or their number if there is none. */
+  findRange(index: number): number {
+    const { ranges } = this;
+    return findFirst(0, ranges.length, (at) => (ranges[at] as SlotRange).lastIndex >= index);
+  }
+
   /** Returns the term of the entry at `index`, or undefined if the log does not hold it. */
   termAt(index: number): number | undefined {
     return index > this.index ? undefined : this.ranges.findLast(({ firstIndex }) => firstIndex <= index)?.term;
@@ -218,17 +241,26 @@ export class SlotLog {
   }
 }
 
-/** Keeps the first mark, and drops each mark that is closer than OLD_MARK_EVERY_BYTES to the last kept mark. */
-function thinMarks({ markIndexes, markOffsets }: SlotRange): void {
+/** Keeps the first mark, and drops each mark that is closer than `everyBytes` to the last kept mark. */
+function thinMarks({ markIndexes, markOffsets }: SlotRange, everyBytes: number): void {
   let kept = 1;
   for (let i = 1; i < markIndexes.length; i++) {
     const offset = markOffsets[i] as number;
-    if (offset - (markOffsets[kept - 1] as number) < OLD_MARK_EVERY_BYTES) continue;
+    if (offset - (markOffsets[kept - 1] as number) < everyBytes) continue;
     markIndexes[kept] = markIndexes[i] as number;
     markOffsets[kept++] = offset;
   }
   markIndexes.length = kept;
   markOffsets.length = kept;
+}
+
+/** Thins the marks of a range that is far back in the log, if the slot is busy there. Returns the range's memory afterwards. */
+function thinFarRange(range: SlotRange): number {
+  const { markOffsets } = range;
+  const spanBytes = (markOffsets.at(-1) as number) - (markOffsets[0] as number);
+  range.isBusy = spanBytes < 2 * OLD_MARK_EVERY_BYTES * (markOffsets.length - 1);
+  if (range.isBusy) thinMarks(range, FAR_MARK_EVERY_BYTES);
+  return RANGE_BYTES + MARK_BYTES * markOffsets.length;
 }
 
 function copyRange(range: SlotRange): SlotRange {
@@ -259,14 +291,27 @@ export class LogIndex {
 
   /**
    * Adds a new segment at the log's end. Only the newest DENSE_SEGMENTS segments keep all their indexed entry offsets ("marks"),
-   * so this drops some marks of the next older segment.
+   * so this drops some marks of older segments.
    */
   addSegment(segment: Segment): void {
     this.segments.push(segment);
     const old = this.segments.at(-1 - DENSE_SEGMENTS);
     if (old === undefined) return;
+    for (const range of this.#rangesIn(old)) thinMarks(range, OLD_MARK_EVERY_BYTES);
+    let newerBytes = 0;
+    for (const far of this.segments.toReversed()) {
+      if (far.indexBytes !== undefined) break;
+      if (newerBytes >= FAR_BYTES)
+        far.indexBytes = this.#rangesIn(far).reduce((sum, range) => sum + thinFarRange(range), 0);
+      newerBytes += far.sizeBytes;
+    }
+  }
+
+  *#rangesIn(segment: Segment): Generator<SlotRange> {
     for (const { ranges } of this.#slots.values()) {
-      for (const range of ranges) if (range.segment === old) thinMarks(range);
+      const isReached = (at: number) => (ranges[at] as SlotRange).segment.firstSequence >= segment.firstSequence;
+      for (let at = findFirst(0, ranges.length, isReached); ranges[at]?.segment === segment; at++)
+        yield ranges[at] as SlotRange;
     }
   }
 

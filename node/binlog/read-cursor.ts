@@ -104,6 +104,7 @@ function isDense(cursor: ReadCursor, all: readonly ReadCursor[]): boolean {
   for (const { position, stop } of all.slice(all.indexOf(cursor))) {
     if (position >= end || count >= DENSE_CELLS) break;
     const { range, offset, to } = stop;
+    if (range.isBusy) return true;
     count++;
     for (let cell = offset + CELL_BYTES; cell - offset < end - position; cell += CELL_BYTES) {
       const mark = markFrom(range, cell);

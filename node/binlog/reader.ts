@@ -132,9 +132,9 @@ export class LogReader {
     let end: ReadStop | "stopped" | undefined;
     try {
       let next = from;
-      for (const range of log.ranges) {
+      for (let at = log.findRange(from); at < log.ranges.length; at++) {
         if (!isHeld || next > to || end !== undefined) break;
-        if (range.lastIndex < next) continue;
+        const range = log.ranges[at] as SlotRange;
         const last = Math.min(range.lastIndex, to);
         const read = { from: next, to: last, lastIndex: to, wait, endsAtMissing, mustBlock, visit, previous };
         end = this.#readRange(log, range, read);

@@ -62,6 +62,8 @@ export interface RecoveryOptions {
    * A replica that was never flushed is missing here. Recovery learns of it from its position record in the log.
    */
   readonly storedSlots: Iterable<readonly [{ readonly table: TableId; readonly slot: number }, StoredSlot]>;
+  /** Called after each segment has been read. Recovery blocks the thread, for minutes if much log waits for the archiver. */
+  readonly onProgress?: (() => void) | undefined;
 }
 
 export interface RecoveredLog {
@@ -133,6 +135,7 @@ class Recovery {
       const path = `${this.#options.directory}/${name}`;
       const bytes = this.#readAll(path);
       const damage = this.#scanSegment(name, bytes);
+      this.#options.onProgress?.();
       if (damage === undefined) continue;
       // The only segment has no valid header, so treat the log as missing. A crash while starting a further segment cannot cause
       // this, because older segments are deleted only after the new one's first record is synced.

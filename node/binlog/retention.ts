@@ -3,7 +3,7 @@
  * - Recovery, until their effects are safely on disk in the database.
  * - Followers that have not acknowledged them, up to `followerBytes`. A follower that lags further gets a snapshot.
  * - Followers that are receiving a snapshot, up to the larger `copyBytes`. The snapshot is useless without the entries after it.
- * - The archive, up to `followerBytes`, or less on a small or full disk.
+ * - The archive, up to `archiveBytes` on the disk and `archiveIndexBytes` in memory. Beyond that the archive gets a gap.
  *
  * Segments are deleted oldest first. The segment that is being written is never deleted.
  */
@@ -28,8 +28,10 @@ export interface RetentionLimits {
   readonly followerBytes: number;
   /** The most bytes of log that are kept for followers that are receiving a snapshot. */
   readonly copyBytes: number;
-  /** The maximum size of the log that is kept for entries that are not archived yet. `followerBytes` is its default and cap. */
-  readonly archiveBytes?: number | undefined;
+  /** The maximum size of the log that is kept for entries that are not archived yet. */
+  readonly archiveBytes: number;
+  /** The most memory that the index of that log may take, counted by `Segment.indexBytes`. */
+  readonly archiveIndexBytes: number;
   /**
    * A segment cannot be deleted while a slot has unflushed entries in it.
    * Once such a segment is more than this many bytes before the log's end, the slot is listed in `flushFirst`.
@@ -40,6 +42,8 @@ export interface RetentionLimits {
 export interface RetentionDecision {
   /** The oldest segment to keep. */
   readonly keepFrom: Segment;
+  /** The oldest segment that would be kept without an archive. */
+  readonly neededFrom: Segment;
   /** The slots to flush so that old segments can be deleted. The slot that needs the oldest segment comes first. */
   readonly flushFirst: readonly SlotLog[];
 }
@@ -54,24 +58,27 @@ export function decideRetention(
   assert(current !== undefined, "a log has a segment");
   const followersKeep = oldestWithin(segments, limits.followerBytes).firstSequence;
   const copiesKeep = oldestWithin(segments, limits.copyBytes).firstSequence;
-  const archiveBytes = Math.min(limits.followerBytes, limits.archiveBytes ?? limits.followerBytes);
-  const archiveKeeps = oldestWithin(segments, archiveBytes).firstSequence;
+  const archiveKeeps = Math.max(
+    oldestWithin(segments, limits.archiveBytes).firstSequence,
+    oldestWithin(segments, limits.archiveIndexBytes, "indexBytes").firstSequence,
+  );
   const pinnedKeep = oldestWithin(segments, limits.pinnedBytes).firstSequence;
-  let keepFrom = current.firstSequence;
+  let neededFrom = current.firstSequence;
+  let unarchivedFrom = current.firstSequence;
   const pins: { readonly log: SlotLog; readonly segment: number }[] = [];
   for (const { log, durableIndex, followersNeedFrom, copiesNeedFrom, archiveNeedsFrom } of slots) {
     const recovery = oldestHolding(log, durableIndex + 1);
     const followers = oldestHolding(log, followersNeedFrom);
     const copies = oldestHolding(log, copiesNeedFrom);
-    keepFrom = Math.min(keepFrom, recovery, Math.max(followers, followersKeep), Math.max(copies, copiesKeep));
-    if (archiveNeedsFrom !== undefined) {
-      keepFrom = Math.min(keepFrom, Math.max(oldestHolding(log, archiveNeedsFrom), archiveKeeps));
-    }
+    neededFrom = Math.min(neededFrom, recovery, Math.max(followers, followersKeep), Math.max(copies, copiesKeep));
+    if (archiveNeedsFrom !== undefined) unarchivedFrom = Math.min(unarchivedFrom, oldestHolding(log, archiveNeedsFrom));
     if (recovery < pinnedKeep) pins.push({ log, segment: recovery });
   }
   pins.sort((a, b) => a.segment - b.segment);
+  const segmentAt = (sequence: number) => segments.find(({ firstSequence }) => firstSequence >= sequence) ?? current;
   return {
-    keepFrom: segments.find((segment) => segment.firstSequence >= keepFrom) ?? current,
+    keepFrom: segmentAt(Math.min(neededFrom, Math.max(unarchivedFrom, archiveKeeps))),
+    neededFrom: segmentAt(neededFrom),
     flushFirst: pins.map((pin) => pin.log),
   };
 }
@@ -82,16 +89,20 @@ export function decideRetention(
  */
 function oldestHolding(log: SlotLog, index: number): number {
   if (index > log.index) return Number.POSITIVE_INFINITY;
-  return log.ranges.find((range) => range.lastIndex >= index)?.segment.firstSequence ?? Number.POSITIVE_INFINITY;
+  return log.ranges[log.findRange(index)]?.segment.firstSequence ?? Number.POSITIVE_INFINITY;
 }
 
 /** Returns the oldest segment that, with all newer segments, fits in `limitBytes`. If none fits, returns the newest segment. */
-function oldestWithin(segments: readonly Segment[], limitBytes: number): Segment {
+function oldestWithin(
+  segments: readonly Segment[],
+  limitBytes: number,
+  measure: "sizeBytes" | "indexBytes" = "sizeBytes",
+): Segment {
   let sizeBytes = 0;
   let oldest = segments.at(-1) as Segment;
   for (let i = segments.length - 1; i >= 0; i--) {
     const segment = segments[i] as Segment;
-    sizeBytes += segment.sizeBytes;
+    sizeBytes += segment[measure] ?? 0;
     if (sizeBytes > limitBytes) break;
     oldest = segment;
   }

@@ -213,6 +213,7 @@ export class NodeReporter implements NodeReport {
       diskBytes: this.#sources.diskBytes(),
       roomBytes: data?.room.roomBytes,
       ...(data && data.room.copyRoomBytes < data.room.roomBytes && { copyRoomBytes: data.room.copyRoomBytes }),
+      ...(data?.room.archiveLogBytes && { archiveLogBytes: data.room.archiveLogBytes }),
       disk: data?.room.health.report,
       diskLoad: this.#sources.meter?.()?.load,
       diskSpeed: this.#sources.meter?.()?.speed,

@@ -2,7 +2,7 @@
 
 import { type Clock, every, type RepeatingTimer } from "../base/clock.ts";
 import type { Binlog } from "../binlog/binlog.ts";
-import type { SlotLog } from "../binlog/log-index.ts";
+import type { Segment, SlotLog } from "../binlog/log-index.ts";
 import { decideRetention, type RetentionLimits, type RetentionSlot } from "../binlog/retention.ts";
 
 const CHECK_EVERY_MS = 1000;
@@ -26,6 +26,8 @@ export interface LogTrimmerDeps {
 export class LogTrimmer {
   /** Segments removed since the start. */
   droppedCount = 0;
+  /** The size of the segments that only the archiver needs, as of the last pass. They give way when the disk fills. */
+  archiveLogBytes = 0;
   /** The limits on how much log is kept. A change takes effect at the next call of `trim`. */
   limits: RetentionLimits;
   readonly #deps: LogTrimmerDeps;
@@ -38,6 +40,9 @@ export class LogTrimmer {
   }
 
   start(): void {
+    const { log, slots } = this.#deps;
+    // Measure at once. Otherwise the first reports after a restart would count the archiver's log as data.
+    this.#measureArchiveLog(decideRetention(log.index.segments, slots(), this.limits).neededFrom);
     this.#timer = every(this.#deps.clock, CHECK_EVERY_MS, () => this.trim().catch(this.#deps.fatal));
   }
 
@@ -52,18 +57,24 @@ export class LogTrimmer {
     const { segments } = log.index;
     if (segments.length < 2) return;
     const logBytes = segments.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-    const { keepFrom, flushFirst } = decideRetention(segments, slots(), this.#fitLimits(logBytes));
+    const { keepFrom, neededFrom, flushFirst } = decideRetention(segments, slots(), this.#fitLimits(logBytes));
     // Sync before deleting segments, whatever the fsync policy.
     // Newer segments carry copies of the slots' positions and Raft states,
     // which must be durable before the originals are deleted.
     if (keepFrom !== segments[0]) await log.syncer.sync();
     const droppedCount = await log.dropBefore(keepFrom);
     this.droppedCount += droppedCount;
+    this.#measureArchiveLog(neededFrom);
     for (const pinning of flushFirst) {
       if (this.#isStopped) return;
       // Ignore a failure, because the flusher reports a full disk itself. The old segment is kept until a later flush succeeds.
       await flush(pinning).catch(() => undefined);
     }
+  }
+
+  #measureArchiveLog(neededFrom: Segment): void {
+    const kept = this.#deps.log.index.segments.filter(({ firstSequence }) => firstSequence < neededFrom.firstSequence);
+    this.archiveLogBytes = kept.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
   }
 
   #fitLimits(logBytes: number): RetentionLimits {
@@ -72,6 +83,6 @@ export class LogTrimmer {
     const shareBytes = (roomBytes + logBytes) * DISK_SHARE;
     // Without room, the log does not grow, and the flusher spaces out its attempts by itself.
     const pinnedBytes = roomBytes === 0 ? limits.pinnedBytes : Math.min(limits.pinnedBytes, shareBytes);
-    return { ...limits, archiveBytes: shareBytes, pinnedBytes };
+    return { ...limits, archiveBytes: Math.min(limits.archiveBytes, shareBytes), pinnedBytes };
   }
 }

@@ -60,6 +60,11 @@ export class HttpThread implements Service {
     this.#signs.set(flag, isSet);
   }
 
+  /** Keeps /healthz from failing during work that blocks the main thread for long, but advances. */
+  noteProgress(): void {
+    this.#signs.beat(new SystemClock().monotonicMs());
+  }
+
   showDiskCall(call: BlockingCall | undefined, nowMs: number): void {
     this.#signs.showDiskCall(call, nowMs);
   }

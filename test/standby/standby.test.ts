@@ -195,7 +195,7 @@ describe.runIf(hasS3Server())("a standby in another cluster", () => {
   });
 
   test("recovers from lost writes and an archive gap, and can be promoted without the bucket or its old replicator", async () => {
-    const config = { followerLogBytes: "4Mi", segmentBytes: "1Mi" };
+    const config = { followerLogBytes: "4Mi", segmentBytes: "1Mi", diskWatermarkBytes: "64Mi" };
     const east = await createRegion("east", { nodeCount: 3, config, detectionSeconds: 5 });
     const west = await createRegion("west", { nodeCount: 2 });
     east.tables.set("bank", { slots: 4, replicas: 2, leaders: "Together", replication: "Asynchronous" });
@@ -240,6 +240,15 @@ describe.runIf(hasS3Server())("a standby in another cluster", () => {
     const thawArchiver = east.pause("archiver");
     try {
       await writeMegabytes(url, "large", 150);
+      // Nodes give up the archiver's log only when their disks have no room for it.
+      config.diskWatermarkBytes = "1024Gi";
+      await east.apply();
+      for (const node of [0, 1, 2]) {
+        const readInfo = () => call(east.urlOf("bank", node), "INFO", "everything");
+        await eventually(readInfo, (info) => Number(/binlog_segments:(\d+)/.exec(`${info}`)?.[1]) < 40, PATIENCE_MS);
+      }
+      config.diskWatermarkBytes = "64Mi";
+      await east.apply();
       await load.work();
     } finally {
       thawArchiver();

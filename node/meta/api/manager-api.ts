@@ -174,6 +174,8 @@ const nodeLoadSchema = z.object({
   roomBytes: countSchema.optional(),
   /** The part of `roomBytes` that slot copies may use, which leaves room for a compaction. If absent, they may use all of it. */
   copyRoomBytes: countSchema.optional(),
+  /** The part of `diskBytes` that is log for an archiver which is behind. It is deleted before the disk is full. Absent if 0. */
+  archiveLogBytes: countSchema.optional(),
   disk: diskReportSchema.optional(),
   /** Absent if the system has no counters for the disk. */
   diskLoad: diskLoadSchema.optional(),

@@ -65,6 +65,12 @@ export class DiskRoom {
   sizeBytes = 0;
   /** The size of the node's own files. */
   dataBytes: () => number = () => 0;
+  /**
+   * The size of the log that only the archiver needs. It is deleted before the disk is full, so it does not count as a shortage.
+   * `archiveLogBytes` is its value at the last measurement of the free space.
+   */
+  measureArchiveLog: () => number = () => 0;
+  archiveLogBytes = 0;
   /** The database's estimate of the disk space that its largest compaction needs. The default watermark rises with it. */
   compactionBytes = 0;
   /**
@@ -210,6 +216,8 @@ export class DiskRoom {
     this.#measure();
     const { availableBytes, sizeBytes } = this;
     const dataBytes = this.dataBytes();
+    const archiveLogBytes = this.measureArchiveLog();
+    this.archiveLogBytes = archiveLogBytes;
     const volumeBytes = effectiveVolumeBytes(dataBytes, this);
     const wantedBytes = this.#watermarkBytes ?? Math.max(defaultWatermarkBytes(volumeBytes), this.compactionBytes);
     const targetBytes = this.#reserveTargetBytes(sizeBytes);
@@ -226,12 +234,11 @@ export class DiskRoom {
       );
     }
     this.sources.check(this.#space);
-    const { roomBytes } = this;
     this.health.update({
       availableBytes,
       sizeBytes,
-      roomBytes,
-      lowBytes: lowRoomBytes(dataBytes, volumeBytes),
+      roomBytes: this.roomBytes + archiveLogBytes,
+      lowBytes: lowRoomBytes(dataBytes - archiveLogBytes, volumeBytes),
       floorBytes: this.#floorBytes,
       isFull: !this.#hasRoom,
     });

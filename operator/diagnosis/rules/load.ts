@@ -29,7 +29,9 @@ function judgeCrowding(table: TableFacts, { nodes, previous }: RuleInput): Findi
     (previous.some((one) => one.reason === reason && one.tables.includes(table.name)) ? RELIEF_PERCENT : 0);
   const { name, load } = leader;
   const subject = { title: `Table ${table.name} is outgrowing its node`, nodes: [name], tables: [table.name] };
-  const { diskBytes, roomBytes = Number.POSITIVE_INFINITY, thread } = load;
+  const { archiveLogBytes = 0, thread } = load;
+  const diskBytes = load.diskBytes - archiveLogBytes;
+  const roomBytes = (load.roomBytes ?? Number.POSITIVE_INFINITY) + archiveLogBytes;
   const usedPercent = (100 * diskBytes) / (diskBytes + roomBytes);
   if (usedPercent >= thresholdOf("DiskNearlyFull") && table.bytes >= LEAST_SHARE * diskBytes) {
     const when = roomBytes === 0 ? "now" : `after ${formatBytes(roomBytes)} more`;

@@ -51,9 +51,11 @@ export class DiskForecaster {
       if (node.state === "retired" || moment.nowMs - lastHeardMs > MAX_STEP_MS) continue;
       if (load?.roomBytes === undefined || !load.disk?.sizeBytes) continue;
       const history = this.#histories.getOrInsertComputed(id, () => new DiskHistory());
-      const { sizeBytes, availableBytes } = load.disk;
+      // The log that waits for the archiver gives way to data, so it counts as free space.
+      const { archiveLogBytes = 0 } = load;
+      const [sizeBytes, availableBytes] = [load.disk.sizeBytes, load.disk.availableBytes + archiveLogBytes];
       history.record({ atMs: lastHeardMs, startId, sizeBytes, availableBytes, isCopying: copying.has(id) });
-      const forecast = history.forecast(load.roomBytes, tableSlopes);
+      const forecast = history.forecast(load.roomBytes + archiveLogBytes, tableSlopes);
       if (forecast !== undefined) forecasts.set(id, forecast);
     }
     this.#forecasts = forecasts;

@@ -214,6 +214,28 @@ test("replicas keep log entries until the archiver has stored them", async () =>
   await world.until(() => world.machines.every((machine) => machine.replica(0).firstIndex > firstIndex + 100));
 });
 
+test("the archive has no gap if more log waits than followers may lag by, also after a restart and a failover", async () => {
+  const { world, running } = await startWorld();
+  await running.stop();
+  const trim = async () => {
+    for (const { plane } of world.machines) {
+      plane.logTrimmer.limits = { ...plane.logTrimmer.limits, followerBytes: 0 };
+      await world.finish(plane.save().then(() => plane.logTrimmer.trim()));
+    }
+  };
+  const duringMs = await world.write(200);
+  await trim();
+  await world.restart(1);
+  await world.failOver(1);
+  await world.write(200);
+  await trim();
+  expect(world.machine(1).replica(0).firstIndex).toBeLessThanOrEqual(world.machine(0).replica(0).firstIndex);
+  world.startArchiver();
+  await expectPresentRestorable(world);
+  expect(world.report?.windows.length).toBe(1);
+  expect((await world.restore(duringMs)).positions).toEqual(world.positionsAt(duringMs));
+});
+
 test("a gap in the log closes the window, and a new base copy opens the next", async () => {
   const { world, running } = await startWorld();
   const beforeMs = await world.write();

@@ -65,3 +65,24 @@ test("the log index thins out the seek offsets of older segments, but keeps the 
     expect(markIndexes.map((at) => 1000 + (at - firstIndex) * 5000)).toEqual(markOffsets);
   }
 });
+
+test("far back in the log, a busy slot keeps few seek offsets, and a quiet slot keeps all", () => {
+  const index = new LogIndex();
+  const [busy, quiet] = [0, 1].map((slot) => new SlotLog(table, slot, replica)) as [SlotLog, SlotLog];
+  for (const log of [busy, quiet]) index.add(log);
+  const sizeBytes = 64 * 1024 * 1024;
+  for (let number = 0; number < 40; number++) {
+    const added = segment(number);
+    index.addSegment(added);
+    for (let offset = 0; offset < sizeBytes; offset += 65_536) busy.advance(added, offset);
+    for (let offset = 0; offset < sizeBytes; offset += sizeBytes / 32) quiet.advance(added, offset);
+    added.sizeBytes = sizeBytes;
+  }
+  const farCount = index.segments.filter(({ indexBytes }) => indexBytes !== undefined).length;
+  expect(farCount).toBe(7);
+  expect(busy.ranges.map(({ markOffsets }) => markOffsets.length)).toEqual([
+    ...Array(7).fill(16),
+    ...Array(33).fill(1024),
+  ]);
+  expect(new Set(quiet.ranges.map(({ markOffsets }) => markOffsets.length))).toEqual(new Set([32]));
+});

@@ -101,6 +101,20 @@ describe("one follower reads old log about once, and never blocks", () => {
     expect(old.files.blockingReads.count).toBe(0);
   });
 
+  test("far back in the log, where busy slots have few marks", async () => {
+    const old = new OldLog().fill(30 * MIB, evenly(8));
+    const { index } = old.log;
+    const expected = [...index.slots()].map((slot) => old.readCrcs(slot));
+    for (const sizeBytes of [2048 * MIB, 0])
+      index.addSegment({ firstSequence: 2 ** 40, path: "", sizeBytes, recordCount: 0 });
+    index.segments.length -= 2;
+    expect([...index.slots()].every(({ ranges }) => ranges[0]?.isBusy)).toBe(true);
+    await old.run([new LogFollower(old.log, { bytesPerMs: 50_000 })]);
+    expect(old.passes).toBeLessThan(1.5);
+    expect(old.files.backgroundReads.count).toBeLessThan(300);
+    expect([...index.slots()].map((slot) => old.readCrcs(slot))).toEqual(expected);
+  });
+
   test("while the memory account has no room", async () => {
     testMemory.tryMakeRoom = () => false;
     const old = new OldLog().fill(20 * MIB, skewed);

@@ -478,3 +478,16 @@ test("recovery rejects an entry with a valid CRC that does not chain to the slot
   log.writer.endTurn();
   expect(() => machine.open()).toThrow(/does not follow/);
 });
+
+test("recovery reports progress for each segment, so that a long log does not fail the node's liveness probe", () => {
+  const machine = new TestLog();
+  const log = machine.open({ segmentBytes: 400 });
+  for (let value = 0; value < 20; value++) {
+    appendSet(log, 0, value);
+    log.writer.endTurn();
+  }
+  const { length } = log.index.segments;
+  let count = 0;
+  machine.open({ onProgress: () => count++ });
+  expect([count, count > 1]).toEqual([length, true]);
+});

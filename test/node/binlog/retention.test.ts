@@ -8,9 +8,10 @@ const segments: Segment[] = [1, 2, 3, 4].map((n) => ({
   path: `/${n}`,
   sizeBytes: 1000,
   recordCount: 100,
+  indexBytes: 10,
 }));
 const NONE = Number.POSITIVE_INFINITY;
-const wide = { followerBytes: 1e9, copyBytes: 1e9, pinnedBytes: 1e9 };
+const wide = { followerBytes: 1e9, copyBytes: 1e9, pinnedBytes: 1e9, archiveBytes: 1e9, archiveIndexBytes: 1e9 };
 
 /** Returns a slot's log whose entry i is in segment `places[i - 1]`. */
 function slotWith(slot: number, ...places: number[]): SlotLog {
@@ -20,7 +21,11 @@ function slotWith(slot: number, ...places: number[]): SlotLog {
 }
 
 test("a node without slots retains only the current segment", () => {
-  expect(decideRetention(segments, [], wide)).toEqual({ keepFrom: segments[3], flushFirst: [] });
+  expect(decideRetention(segments, [], wide)).toEqual({
+    keepFrom: segments[3],
+    neededFrom: segments[3],
+    flushFirst: [],
+  });
 });
 
 test("a segment is retained until its entries are durable in the database", () => {
@@ -50,8 +55,8 @@ test("segments that a snapshot transfer needs are retained up to copyBytes", () 
   const log = slotWith(0, 0, 1, 2, 3);
   const decide = (copiesNeedFrom: number, copyBytes: number) =>
     decideRetention(segments, [{ log, durableIndex: 4, followersNeedFrom: 1, copiesNeedFrom }], {
+      ...wide,
       followerBytes: 10,
-      pinnedBytes: 1e9,
       copyBytes,
     }).keepFrom;
   expect(decide(NONE, 1e9)).toBe(segments[3]);
@@ -70,12 +75,13 @@ test("slots that pin old segments are listed for flushing, oldest first", () => 
   expect(flushFirst.map((log) => log.slot)).toEqual([1, 0]);
 });
 
-test("unarchived segments are retained up to the lower of followerBytes and archiveBytes", () => {
+test("unarchived segments are retained up to archiveBytes and archiveIndexBytes, whatever followerBytes is", () => {
   const slot = { log: slotWith(0, 0, 1, 2, 3), durableIndex: 4, followersNeedFrom: NONE, copiesNeedFrom: NONE };
   const decide = (archiveNeedsFrom: number, limits: object) =>
     decideRetention(segments, [{ ...slot, archiveNeedsFrom }], { ...wide, ...limits }).keepFrom;
   expect(decide(2, {})).toBe(segments[1]);
-  expect(decide(1, { followerBytes: 2500, archiveBytes: 1e9 })).toBe(segments[2]);
+  expect(decide(1, { followerBytes: 2500 })).toBe(segments[0]);
+  expect(decide(1, { archiveIndexBytes: 35 })).toBe(segments[1]);
   expect(decide(1, { archiveBytes: 3000 })).toBe(segments[1]);
   expect(decide(1, { archiveBytes: 0 })).toBe(segments[3]);
 });

@@ -2,6 +2,8 @@ import { expect, test } from "vitest";
 import { LogTrimmer } from "../../../node/shard/log-trimmer.ts";
 import { appendSet, REPLICA, TABLE, TestLog } from "../../support/storage/test-log.ts";
 
+const WIDE = { followerBytes: 1e9, copyBytes: 1e9, pinnedBytes: 1e9, archiveBytes: 1e9, archiveIndexBytes: 1e9 };
+
 test("the trimmer flushes a slot that pins old segments, and retries after a failed flush", async () => {
   const machine = new TestLog();
   const log = machine.open({ segmentBytes: 400 });
@@ -15,7 +17,7 @@ test("the trimmer flushes a slot that pins old segments, and retries after a fai
   ]);
   const flushed: number[] = [];
   const logTrimmer = new LogTrimmer(
-    { followerBytes: 1e9, copyBytes: 0, pinnedBytes: 1000 },
+    { ...WIDE, copyBytes: 0, pinnedBytes: 1000 },
     {
       log,
       clock: machine.clock,
@@ -62,17 +64,44 @@ test.each([
   }
   const none = { followersNeedFrom: Number.POSITIVE_INFINITY, copiesNeedFrom: Number.POSITIVE_INFINITY };
   const flushed: number[] = [];
+  const logTrimmer = new LogTrimmer(WIDE, {
+    log,
+    clock: machine.clock,
+    slots: () => [{ log: log.slot(TABLE, 0, REPLICA), durableIndex: 0, ...none }],
+    flush: async ({ slot }) => void flushed.push(slot),
+    roomBytes: () => roomBytes,
+    fatal: (error) => expect.fail(String(error)),
+  });
+  await logTrimmer.trim();
+  expect(flushed).toEqual(expected);
+});
+
+test("the log for the archiver takes up to a quarter of the space, and gives way as the data fill the disk", async () => {
+  const machine = new TestLog();
+  const log = machine.open({ segmentBytes: 400 });
+  let spaceBytes = 40_000;
+  const none = { followersNeedFrom: Number.POSITIVE_INFINITY, copiesNeedFrom: Number.POSITIVE_INFINITY };
+  const slot = log.slot(TABLE, 0, REPLICA);
   const logTrimmer = new LogTrimmer(
-    { followerBytes: 1e9, copyBytes: 1e9, pinnedBytes: 1e9 },
+    { ...WIDE, followerBytes: 1000 },
     {
       log,
       clock: machine.clock,
-      slots: () => [{ log: log.slot(TABLE, 0, REPLICA), durableIndex: 0, ...none }],
-      flush: async ({ slot }) => void flushed.push(slot),
-      roomBytes: () => roomBytes,
+      slots: () => [{ log: slot, durableIndex: slot.index, archiveNeedsFrom: 1, ...none }],
+      flush: async () => {},
+      roomBytes: () => Math.max(0, spaceBytes - log.sizeBytes()),
       fatal: (error) => expect.fail(String(error)),
     },
   );
-  await logTrimmer.trim();
-  expect(flushed).toEqual(expected);
+  for (let i = 0; i < 300; i++) {
+    appendSet(log, 0, i);
+    log.writer.endTurn();
+  }
+  for (; spaceBytes >= 4000; spaceBytes -= 4000) {
+    await logTrimmer.trim();
+    const [oldest] = log.index.segments;
+    expect(log.sizeBytes()).toBeLessThanOrEqual(spaceBytes / 4);
+    expect(log.sizeBytes()).toBeGreaterThan(spaceBytes / 4 - 2 * (oldest?.sizeBytes ?? 0));
+    expect(logTrimmer.archiveLogBytes).toBe(log.sizeBytes() - (log.index.segments.at(-1)?.sizeBytes ?? 0));
+  }
 });

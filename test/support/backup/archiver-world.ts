@@ -102,15 +102,9 @@ export class ArchiverWorld {
 
   static async create(seed = 1, table = ORDERS): Promise<ArchiverWorld> {
     const world = new ArchiverWorld(seed);
-    const hasOrderedKeys = () => table.orderedKeys === true;
     world.table = table;
     for (const [node, machine] of world.machines.entries()) {
-      await machine.start({
-        isArchived: () => world.table?.isArchived === true,
-        hasOrderedKeys,
-        isApproximate: () => table.keyCount === "Approximate",
-        level: () => world.featureLevel,
-      });
+      await world.#startMachine(machine, table);
       await machine.host.create(world.slots.map((slot) => ({ table: TABLE, slot, replica: replicaOf(node, slot) })));
     }
     await world.#takeRoles();
@@ -262,6 +256,14 @@ export class ArchiverWorld {
     }
   }
 
+  /** Kills a follower's process, and starts it again. */
+  async restart(node: number): Promise<void> {
+    const machine = this.machine(node);
+    await machine.crash("kill");
+    await this.#startMachine(machine, present(this.table, "a table"));
+    for (const slot of this.slots) machine.replica(slot).becomeFollower(this.#term);
+  }
+
   /** Installs the leader's snapshot on a follower, whose log then begins at the snapshot's position. */
   async recopy(follower: ReplicaMachine, slot: number): Promise<void> {
     const copy = async () => {
@@ -366,6 +368,15 @@ export class ArchiverWorld {
 
   #digests(machine: ReplicaMachine): Promise<string[]> {
     return Promise.all(this.slots.map((slot) => machine.replica(slot).digest()));
+  }
+
+  #startMachine(machine: ReplicaMachine, table: TopologyTable): Promise<void> {
+    return machine.start({
+      isArchived: () => this.table?.isArchived === true,
+      hasOrderedKeys: () => table.orderedKeys === true,
+      isApproximate: () => table.keyCount === "Approximate",
+      level: () => this.featureLevel,
+    });
   }
 
   async #takeRoles(): Promise<void> {

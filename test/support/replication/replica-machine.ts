@@ -143,7 +143,7 @@ export class ReplicaMachine {
     await plane.save();
     const { logTrimmer } = plane;
     const { limits } = logTrimmer;
-    logTrimmer.limits = { ...limits, followerBytes: 0, copyBytes: 0 };
+    logTrimmer.limits = { ...limits, followerBytes: 0, copyBytes: 0, archiveBytes: 0 };
     const kept = logTrimmer.trim();
     logTrimmer.limits = limits;
     await kept;

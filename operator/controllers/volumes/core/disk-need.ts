@@ -17,6 +17,7 @@ const FRESH_MS = 10_000;
 export interface DiskMeasure {
   /** The size of the file system. */
   readonly sizeBytes: number;
+  /** Without the log that waits for the archiver. An outage of the backup must not grow volumes or add nodes for good. */
   readonly usedBytes: number;
   /** `usedBytes` plus the bytes that the node can still write before it refuses writes. */
   readonly usableBytes: number;
@@ -35,8 +36,9 @@ export function measureDisk({ state, isAlive, silentMs, load }: NodeReply): Disk
   if (state === "retired" || !isAlive || silentMs === null || silentMs > FRESH_MS) return undefined;
   if (load?.roomBytes === undefined || !load.disk?.sizeBytes) return undefined;
   const { sizeBytes, availableBytes } = load.disk;
-  const usedBytes = Math.max(0, sizeBytes - availableBytes);
-  return { sizeBytes, usedBytes, usableBytes: usedBytes + load.roomBytes };
+  const { roomBytes, archiveLogBytes = 0 } = load;
+  const usedBytes = Math.max(0, sizeBytes - availableBytes - archiveLogBytes);
+  return { sizeBytes, usedBytes, usableBytes: usedBytes + archiveLogBytes + roomBytes };
 }
 
 /**
@@ -51,7 +53,8 @@ export function hasOptions({ cluster, status }: LeadingManager, { name }: NodeRe
 export function measureOwnData(node: NodeReply): DiskMeasure | undefined {
   const measure = measureDisk(node);
   if (measure === undefined) return undefined;
-  const otherBytes = Math.max(0, measure.usedBytes - (node.load?.diskBytes ?? measure.usedBytes));
+  const { diskBytes = Number.POSITIVE_INFINITY, archiveLogBytes = 0 } = node.load ?? {};
+  const otherBytes = Math.max(0, measure.usedBytes - Math.max(0, diskBytes - archiveLogBytes));
   return { ...measure, usedBytes: measure.usedBytes - otherBytes, usableBytes: measure.usableBytes - otherBytes };
 }
 

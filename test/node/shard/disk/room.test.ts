@@ -51,12 +51,13 @@ test("the default watermark is the larger of 512 MiB and 5 percent of a volume t
 describe("on a disk of 1 TB", () => {
   const GB = 1e9;
 
-  function measure(dataGb: number, freeGb: number): DiskRoom {
+  function measure(dataGb: number, freeGb: number, archiveLogGb = 0): DiskRoom {
     const files = new MemoryFileSystem();
     files.room = () => ({ availableBytes: freeGb * GB, sizeBytes: 1000 * GB });
     const options = { directory: "/", watermarkBytes: undefined, reserveLimitBytes: 0 };
     const room = new DiskRoom(options, { files, clock: new VirtualClock(), logger });
     room.dataBytes = () => dataGb * GB;
+    room.measureArchiveLog = () => archiveLogGb * GB;
     room.start();
     room.stop();
     return room;
@@ -74,6 +75,10 @@ describe("on a disk of 1 TB", () => {
   ])("a node with %d GB of data and %d GB free is %s", (dataGb, freeGb, state) => {
     const { health, hasRoom } = measure(dataGb, freeGb);
     expect([health.state, hasRoom]).toEqual([state, state !== "Full"]);
+  });
+
+  test("the log that waits for the archiver does not make space low", () => {
+    expect([measure(107, 33).health.state, measure(107, 33, 7).health.state]).toEqual(["Low", "Ok"]);
   });
 
   test("a node's own volume keeps 5 % free, even if only half of the used space has been measured", () => {

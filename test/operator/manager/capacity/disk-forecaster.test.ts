@@ -10,14 +10,14 @@ import { nodeIdOf } from "../../../support/topology-arbitrary.ts";
 const NODES = [0, 1, 2].map(nodeIdOf);
 const placed = () => placedCluster(["", "", ""], [{ slots: 1, replicas: 1 }]);
 
-/** Simulates three 1 GB disks that fill at 1 MB per second for 70 s. */
-function fill(state: ClusterState, isHeard: (second: number) => boolean = () => true): DiskForecaster {
+/** Simulates three 1 GB disks that fill at 1 MB per second for 70 s. `logShare` of that is log that waits for the archiver. */
+function fill(state: ClusterState, isHeard: (second: number) => boolean = () => true, logShare = 0): DiskForecaster {
   const heartbeats = new HeartbeatBook();
   const disks = new DiskForecaster(heartbeats);
   for (let second = 0; second <= 70; second++) {
     const [bytes, nowMs] = [second * 1e6, second * 1000];
     const disk = { state: "Ok", sizeBytes: 1e9, availableBytes: 1e9 - bytes };
-    const load = { disk, roomBytes: 9e8 - bytes };
+    const load = { disk, roomBytes: 9e8 - bytes, archiveLogBytes: logShare * bytes };
     for (const nodeId of isHeard(second) ? NODES : []) {
       const request = { nodeId, startId: "5".repeat(32), isFull: true, positions: [], peers: [], load };
       heartbeats.heartbeat(request as unknown as HeartbeatRequest, nowMs);
@@ -34,6 +34,11 @@ test("the manager forecasts from heartbeats when each node's disk will be full, 
   const metrics = new Metrics();
   observeDiskForecasts(metrics, () => ({ state, disks }));
   expect(await metrics.text()).toContain('pika_manager_node_disk_full_in_seconds{member="demo-nodes-2"} 830');
+});
+
+test("the log that waits for the archiver is left out of the forecast", () => {
+  const forecast = (logShare: number) => fill(placed(), () => true, logShare).of(nodeIdOf(0));
+  expect([forecast(0.25)?.bytesPerDay, forecast(1)]).toEqual([0.75 * 86_400e6, undefined]);
 });
 
 test("a silent node has no disk forecast", () => {

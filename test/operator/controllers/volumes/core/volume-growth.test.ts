@@ -24,6 +24,7 @@ interface Volume {
   readonly usedShare?: number;
   /** The size of the node's own files. */
   readonly data?: string;
+  readonly archiveLog?: string;
   readonly annotations?: Record<string, string>;
   readonly ageMinutes?: number;
   readonly status?: object;
@@ -47,7 +48,12 @@ function cluster(volumes: readonly Volume[], storage: object = { maxSize: "100Gi
     const roomBytes = Math.floor((1 - usedShare) * 0.9 * sizeBytes);
     const disk = { state: usedShare < 0.8 ? "Ok" : "Low", sizeBytes, availableBytes: roomBytes + sizeBytes / 10 };
     const diskBytes = volume.data === undefined ? sizeBytes - disk.availableBytes : toBytes(volume.data);
-    const over = { silentMs: 500, load: { disk, roomBytes, diskBytes }, ...volume.node } as Partial<NodeReply>;
+    const archiveLogBytes = toBytes(volume.archiveLog ?? "0");
+    const over = {
+      silentMs: 500,
+      load: { disk, roomBytes, diskBytes, archiveLogBytes },
+      ...volume.node,
+    } as Partial<NodeReply>;
     return { claim, members: volume.node === null ? [] : [memberReply(`demo-nodes-${i}`, over)] };
   });
   const manager = leads(3, { members: parts.flatMap(({ members }) => members) });
@@ -86,6 +92,8 @@ test.each([
 test.each<[what: string, volume: Volume, step: string | undefined, blocker?: string]>([
   ["is below 70 %", { usedShare: 0.69 }, undefined],
   ["is at 70 %", FULL, "15Gi"],
+  ["is above 70 % only with the archiver's log", { usedShare: 0.75, archiveLog: "600Mi" }, undefined],
+  ["is above 70 % without the archiver's log too", { usedShare: 0.78, archiveLog: "600Mi" }, "15Gi"],
   ["reaches 70 % within a day", { usedShare: 0.5, node: filling("2Gi") }, "15Gi"],
   ["reaches 70 % in more than a day", { usedShare: 0.5, node: filling("1Gi") }, undefined],
   ["is larger than was requested", { ...FULL, capacity: "20Gi" }, "30Gi"],
