@@ -299,7 +299,8 @@ export class DataPlane implements Service {
     log.start();
     this.#openSyncMark();
     await host.dropLeftovers();
-    this.#logTrimmer?.start();
+    this.logTrimmer.start();
+    this.#room.measureArchiveLog = () => this.logTrimmer.archiveLogBytes;
     this.#room.start();
     this.engine.start();
     const replayedCount = await replayAtStart(
@@ -457,7 +458,14 @@ export class DataPlane implements Service {
     this.#gate.shards = shards;
     this.#shards = shards;
     this.#host = host;
-    this.#logTrimmer = new LogTrimmer(
+    this.#logTrimmer = this.#createLogTrimmer(log, { shards, host });
+    return { node, shards, host };
+  }
+
+  #createLogTrimmer(log: Binlog, { shards, host }: { shards: Shards; host: SlotHost }): LogTrimmer {
+    const { clock, fatal } = this.#deps;
+    const { engine } = this;
+    return new LogTrimmer(
       {
         followerBytes: this.#options.followerLogBytes ?? nodeOptions.followerLogBytes.default,
         copyBytes: this.#options.copyLogBytes ?? nodeOptions.copyLogBytes.default,
@@ -470,7 +478,7 @@ export class DataPlane implements Service {
         clock,
         fatal,
         slots: () => host.retention(this.#options.isArchived),
-        roomBytes: () => room.roomBytes,
+        roomBytes: () => this.#room.roomBytes,
         flush: async ({ table, slot }) => {
           // A follower's unapplied entries also keep old segments from being deleted, so start replaying them.
           // Do not await the replay, which may never end while new entries keep arriving.
@@ -481,7 +489,5 @@ export class DataPlane implements Service {
         },
       },
     );
-    room.measureArchiveLog = () => this.logTrimmer.archiveLogBytes;
-    return { node, shards, host };
   }
 }

@@ -117,6 +117,7 @@ export class ShardNode {
     stamp: this.stamp,
     frequencyOf: (position) => this.sampler.frequencyOf(this.context.table, this.context.argv, position),
     logCountsOf: (slot) => this.findSlot(this.context.table, slot)?.housekeeping.read(),
+    logHistoryOf: (slot) => this.findSlot(this.context.table, slot)?.log,
     checkCeiling: (wouldGrow) => this.checkCeiling(this.context.table, wouldGrow),
   };
   /** The context for a single command outside EXEC and scripts. Such a command may throw LONG, and then runs in steps. */
@@ -131,6 +132,7 @@ export class ShardNode {
     stamp: this.stamp,
     frequencyOf: (position) => this.sampler.frequencyOf(this.shortContext.table, this.shortContext.argv, position),
     logCountsOf: (slot) => this.findSlot(this.shortContext.table, slot)?.housekeeping.read(),
+    logHistoryOf: (slot) => this.findSlot(this.shortContext.table, slot)?.log,
     checkCeiling: (wouldGrow) => this.checkCeiling(this.shortContext.table, wouldGrow),
   };
   /** The quotas of the tables that have one. `Shards` sets them. */

@@ -33,6 +33,8 @@ export interface FollowOptions extends Omit<ImportOptions, "isReplacing"> {
    * refuse as a likely mistake.
    */
   readonly overwritten?: string | undefined;
+  /** The value of `--accept-source-loss`: the id from the refusal of a source that may have lost writes. */
+  readonly acceptedLoss?: string | undefined;
   /** If set, the import finds out which keys have changed by reading this archive, instead of asking the source server. */
   readonly archive?: FeedArchive | undefined;
 }
@@ -97,6 +99,7 @@ interface ImportFlags extends EndFlags {
   readonly follow: boolean;
   readonly deleteExtra: boolean;
   readonly overwrite?: string;
+  readonly acceptSourceLoss?: string;
   readonly dryRun: boolean;
 }
 
@@ -146,6 +149,7 @@ export function addImport(program: Command, deps: ImportVerbDeps, table?: TableE
       "--overwrite <target>",
       "with --follow: go on although this target is in use or was emptied; its data is lost",
     )
+    .option("--accept-source-loss <id>", "with --follow: go on although the source has lost data that the target has")
     .option("--dry-run", "check both ends and print what would change, without changing it", false)
     .option("--replace", "overwrite keys and function libraries that exist in the target", false)
     .option("--no-functions", "do not copy function libraries")
@@ -173,8 +177,7 @@ export function addImport(program: Command, deps: ImportVerbDeps, table?: TableE
       if (source !== "finish") command.error(`error: missing required argument '${targetName}'`);
       return await finish(command, importOptions, deps);
     }
-    if (flags.deleteExtra && !flags.follow) command.error("error: --delete-extra needs --follow");
-    if (flags.overwrite !== undefined && !flags.follow) command.error("error: --overwrite needs --follow");
+    const following = readFollowFlags(command, flags);
     if (flags.follow && !source.includes("://"))
       command.error("error: --follow needs a server's URL as the source, because a file announces no changes");
     const archive = readFeedArchive(command, deps);
@@ -193,10 +196,7 @@ export function addImport(program: Command, deps: ImportVerbDeps, table?: TableE
       const { maxKeysPerSecond } = flags;
       const live = { ...options, maxKeysPerSecond, source: readEnd("source", source, { flags, deps }) };
       isComplete = flags.follow
-        ? await deps.followServer(
-            { ...live, deletesExtra: flags.deleteExtra, overwritten: flags.overwrite, archive },
-            deps,
-          )
+        ? await deps.followServer({ ...live, ...following, archive }, deps)
         : await deps.importServer(live, deps);
       if (flags.follow) await delay(deps.clock, LINGER_MS);
     } else {
@@ -209,6 +209,16 @@ export function addImport(program: Command, deps: ImportVerbDeps, table?: TableE
     }
     if (!isComplete) deps.setExitCode(INCOMPLETE);
   });
+}
+
+function readFollowFlags(
+  command: Command,
+  { follow, deleteExtra, overwrite, acceptSourceLoss }: ImportFlags,
+): Pick<FollowOptions, "deletesExtra" | "overwritten" | "acceptedLoss"> {
+  if (deleteExtra && !follow) command.error("error: --delete-extra needs --follow");
+  if (overwrite !== undefined && !follow) command.error("error: --overwrite needs --follow");
+  if (acceptSourceLoss !== undefined && !follow) command.error("error: --accept-source-loss needs --follow");
+  return { deletesExtra: deleteExtra, overwritten: overwrite, acceptedLoss: acceptSourceLoss };
 }
 
 async function finish(command: Command, refused: readonly Option[], deps: ImportVerbDeps): Promise<void> {

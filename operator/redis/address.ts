@@ -26,6 +26,18 @@ export interface CommandObserver {
   noteEnded(commands: readonly (readonly unknown[])[], replies: readonly (Reply | undefined)[]): void;
 }
 
+/** Can hold back or reject the replies of every `Server` with this address. */
+export interface ReplyGuard {
+  /** Called before the commands are sent. Their replies count only once the returned function has resolved. */
+  watch(commands: readonly (readonly unknown[])[], connection: SendingConnection): (() => Promise<void>) | undefined;
+}
+
+/** The part of a `Connection` that a guard uses. */
+export interface SendingConnection {
+  send(command: readonly string[], maxBytes: number): Promise<Reply | undefined>;
+  close(failure: unknown): void;
+}
+
 export interface Address extends HostAndPort {
   readonly side: Side;
   /**
@@ -54,6 +66,7 @@ export interface Address extends HostAndPort {
   /** Maps a node's announced address to the address to connect to. Set if announced addresses are unreachable from this machine. */
   readonly route?: (node: HostAndPort) => HostAndPort;
   readonly observer?: CommandObserver | undefined;
+  readonly guard?: ReplyGuard | undefined;
 }
 
 /** The settings of the source or the target, as given on the command line and in the environment. */

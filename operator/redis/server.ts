@@ -99,7 +99,9 @@ export class Server {
         const { connection, ready } = this.#link(node);
         await ready;
         if (isAsked) connection.send(["ASKING"], SMALL_REPLY_BYTES).catch(() => {});
+        const confirm = this.address.guard?.watch([command], connection);
         reply = await connection.send(command, maxBytes);
+        if (confirm !== undefined && !(reply instanceof ErrorReply)) await confirm();
       } catch (error) {
         this.leave(node);
         throw error;
@@ -188,7 +190,10 @@ export class Server {
     try {
       const { connection, ready } = this.#link(node);
       await ready;
-      replies = await connection.sendAll(sent, (at) => maxBytesOf(indexes[at] as number));
+      const confirm = this.address.guard?.watch(sent, connection);
+      const received = await connection.sendAll(sent, (at) => maxBytesOf(indexes[at] as number));
+      if (confirm !== undefined && received.some((reply) => !(reply instanceof ErrorReply))) await confirm();
+      replies = received;
       if (replies.length < sent.length) throw connection.failure;
     } catch (error) {
       this.leave(node);

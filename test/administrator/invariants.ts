@@ -38,7 +38,7 @@ export interface StartFacts {
 
 interface ResumeFacts {
   /**
-   * Whether the source has changed since the stopped import: to another database, or to a server with none of the target's keys.
+   * Whether the source has changed since the stopped import: to another database, or to a server that lacks a key of the target.
    */
   readonly hasOtherSource: boolean;
   readonly wasUsedMeanwhile: boolean;

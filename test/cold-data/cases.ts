@@ -110,7 +110,7 @@ export const EXPIRED_FIELD_CASES = lines(`
 
 /** Commands that concern the whole data set, but need not read any of it from disk. */
 export const READLESS_CASES = lines(`
-  DBSIZE; FLUSHDB; FLUSHALL; SWAPDB 0 1; PIKA EXPIRING; PIKA KEYSPACE; PIKA LOGS
+  DBSIZE; FLUSHDB; FLUSHALL; SWAPDB 0 1; PIKA EXPIRING; PIKA KEYSPACE; PIKA LOGS; PIKA HISTORY
   INFO everything; MEMORY STATS; SAVE; BGSAVE; DEBUG RELOAD
 `);
 

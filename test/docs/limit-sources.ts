@@ -150,6 +150,8 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "that wait for delivery": ["outbox: MAX_WAITING_BYTES"],
   "keyspace events of one": ["table-run: MAX_EVENTS"],
   "queued for another node": ["remote-delivery: MAX_QUEUED_BYTES", "MAX_UNCONFIRMED_BYTES"],
+  "that a table or a transaction remembers": ["MAX_LOST_BYTES", MEASURED],
+  "remembered for another node": ["MAX_LOST_BYTES"],
 
   // Scripts
   "a script without a pause": ["SHORT_RUN_MS", "WORK_KINDS.script.sliceMs", "CONTENDED_STEP_MS", "CONTENDED_SLICE_MS"],
@@ -264,6 +266,14 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
 
   // Between nodes
   "before a hand-over |": ["WARMING_LIMIT_MS", "STOP_WARMING_LIMIT_MS", "warm-receiver: WINDOW_BYTES"],
+  "an archiver that is behind": [
+    "log-trimmer: DISK_SHARE",
+    "FAR_BYTES",
+    "ARCHIVE_INDEX_SHARE",
+    MEASURED,
+    MEASURED,
+    MEASURED,
+  ],
   "old log in memory": ["log-window: LIMIT_BYTES", "log-window: TIGHT_LIMIT_BYTES"],
   "large values in flight on one link": [
     "link-window: MIN_WINDOW_BYTES",

@@ -63,6 +63,16 @@ export class FollowingImport {
     this.#process = this.#start();
   }
 
+  /** Waits until the import has refused a source that has lost writes, and starts it again with the flag that the refusal names. */
+  async acceptLoss(): Promise<void> {
+    await waitFor(() => this.hasEnded, { timeoutMs: PATIENCE_MS, what: "the import to refuse its source" });
+    await this.#process.ended();
+    const flag = /--accept-source-loss \w+/.exec(this.output)?.[0];
+    if (flag === undefined) throw new Error(`the import has failed; it said:\n${this.#process.lastOutput}`);
+    await this.restart([...this.#arguments, ...flag.split(" ")]);
+    await this.inSync();
+  }
+
   async kill(): Promise<void> {
     await this.#process.stop("SIGKILL");
   }

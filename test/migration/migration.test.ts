@@ -145,9 +145,13 @@ describe("a live migration leaves source and target equal", () => {
     expectEqual((await moveIn(redis, redis.swapDatabases)).comparison);
   });
 
-  test("after the source fails over to a replica that lacks the last writes", async () => {
+  test("after the source fails over to a replica that lacks the last writes, once that loss is accepted", async () => {
     const redis = await startSingleSource("redis-server");
-    expectEqual((await moveIn(redis, ({ writers }) => redis.failOver(writers.work))).comparison);
+    const moved = await moveIn(redis, async ({ following, writers }) => {
+      await redis.failOver(writers.work);
+      await following.acceptLoss();
+    });
+    expectEqual(moved.comparison);
   });
 
   test("after a source Redis Cluster is resharded", async () => {

@@ -242,13 +242,13 @@ describe.runIf(hasS3Server())("a standby in another cluster", () => {
       await writeMegabytes(url, "large", 150);
       // Nodes give up the archiver's log only when their disks have no room for it.
       config.diskWatermarkBytes = "1024Gi";
-      await east.apply();
+      await apply(east);
       for (const node of [0, 1, 2]) {
         const readInfo = () => call(east.urlOf("bank", node), "INFO", "everything");
         await eventually(readInfo, (info) => Number(/binlog_segments:(\d+)/.exec(`${info}`)?.[1]) < 40, PATIENCE_MS);
       }
       config.diskWatermarkBytes = "64Mi";
-      await east.apply();
+      await apply(east);
       await load.work();
     } finally {
       thawArchiver();

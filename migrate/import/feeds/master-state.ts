@@ -3,7 +3,6 @@
  * such as a restart. Pure.
  */
 
-import type { LogReading } from "../../../operator/redis/table-logs.ts";
 import type { SlotMap } from "./slot-map.ts";
 
 export type Info = ReadonlyMap<string, string>;
@@ -19,17 +18,11 @@ export interface MasterState extends KeyCounts {
   readonly name: string;
   readonly runId: string;
   readonly replicationId: string;
-  /** The previous replication id. After a replica's promotion, this is the id of its former master. */
-  readonly formerReplicationId: string;
-  /** True if the master is known to have loaded no data at startup. */
-  readonly hasStartedEmpty: boolean;
   /** The number of calls by command. Undefined if the server does not report them. */
   readonly calls: ReadonlyMap<string, number> | undefined;
   /** `rdb_changes_since_last_save`, which does not count expiries. Undefined if the server does not report it. */
   readonly unsavedCount?: number | undefined;
   readonly slotMap: SlotMap | undefined;
-  /** The log positions of a table with approximate counts, if the user may read them. */
-  readonly logs?: LogReading | undefined;
 }
 
 export interface Loss {
@@ -81,7 +74,7 @@ export function countCallsIn(info: Info): MasterState["calls"] {
   return calls.size === 0 ? undefined : calls;
 }
 
-export function sumOf(counts: readonly KeyCounts[]): KeyCounts {
+function sumOf(counts: readonly KeyCounts[]): KeyCounts {
   return {
     keyCount: counts.reduce((sum, { keyCount }) => sum + keyCount, 0),
     lastingCount: counts.reduce((sum, { lastingCount }) => sum + lastingCount, 0),
@@ -116,7 +109,8 @@ export function countChanges(before: readonly MasterState[], now: readonly Maste
 }
 
 /**
- * Compares the masters' key counts at two polls, to detect data loss such as a restart without persistence.
+ * Compares the masters' key counts at two polls, to detect the losses that a master's history does not show
+ * (follow/history-guard.ts): a DEBUG RELOAD from an old save, and slots that have changed hands without their keys.
  * Returns the counts before and after the loss, or undefined if there was none.
  */
 export function findLoss(before: readonly MasterState[], now: readonly MasterState[]): Loss | undefined {
@@ -167,37 +161,23 @@ function findPredecessor(before: readonly MasterState[], now: MasterState): Mast
   );
 }
 
-/** Whether the master has come back without its data, although nobody has flushed it. */
+/** Whether the master has reloaded far fewer keys than it had, although nobody has flushed it. */
 function hasLostData(before: MasterState, now: MasterState): boolean {
-  if (before.runId === now.runId) {
-    const isReloaded = before.replicationId !== now.replicationId || findCalled(before, now, ["debug"]) !== undefined;
-    const hasSameSlots = before.slotMap?.ownSlots === now.slotMap?.ownSlots;
-    return isReloaded && hasSameSlots && findCalled(before, now, FLUSHES) === undefined && hasShrunk(before, now);
-  }
-  const isSuccessor = [now.replicationId, now.formerReplicationId].includes(before.replicationId);
-  return hasShrunk(before, now) || (now.hasStartedEmpty && !isSuccessor && before.keyCount > 0);
+  const isReloaded = before.runId === now.runId && findCalled(before, now, ["debug"]) !== undefined;
+  const hasSameSlots = before.slotMap?.ownSlots === now.slotMap?.ownSlots;
+  return isReloaded && hasSameSlots && findCalled(before, now, FLUSHES) === undefined && hasShrunk(before, now);
 }
 
 /**
  * Returns whether the server has lost all its keys, or more than half of them.
  * A check for zero keys alone would miss a loss, because applications start to refill an empty server at once.
  */
-export function hasShrunk(before: KeyCounts, now: KeyCounts): boolean {
+function hasShrunk(before: KeyCounts, now: KeyCounts): boolean {
   if (now.keyCount === 0) return before.keyCount > 0;
   // Count only keys without an expiry, because the others may have expired during the outage.
   // If there are too few, count all keys.
   const measure = before.lastingCount >= MIN_HALVED_KEYS ? "lastingCount" : "keyCount";
   return before[measure] >= MIN_HALVED_KEYS && 2 * now[measure] < before[measure];
-}
-
-/**
- * Returns whether an approximate table still has keys, and most of each slot's log. If so, a fall of its counts is no loss:
- * a sweep has corrected them, or clients have deleted keys. A failover loses only the end of a log.
- */
-export function hasKeptLogs({ logs: before }: MasterState, { logs: now, keyCount }: MasterState): boolean {
-  if (before === undefined || now?.tableId !== before.tableId || keyCount === 0) return false;
-  const indexes = new Map(now.slots.map(([slot, , index]) => [slot, index]));
-  return before.slots.every(([slot, , index]) => 2 * (indexes.get(slot) ?? -1) >= index);
 }
 
 function findCalled(before: MasterState, now: MasterState, commands: readonly string[]): string | undefined {

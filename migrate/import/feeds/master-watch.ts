@@ -9,13 +9,11 @@ import { randomUUID } from "node:crypto";
 import type { Clock } from "../../../node/base/clock.ts";
 import { codeOf, messageOf, OperatingError } from "../../../node/base/errors.ts";
 import type { Address } from "../../../operator/redis/address.ts";
-import { isApproximate } from "../../../operator/redis/approximate-counts.ts";
 import type { Command } from "../../../operator/redis/command-socket.ts";
 import type { Connection } from "../../../operator/redis/connection.ts";
 import { type ClusterNode, interrupted, openLink, toError } from "../../../operator/redis/link.ts";
 import { ErrorReply, type Reply } from "../../../operator/redis/reply-parser.ts";
 import { errorReplyOf, fieldsOf, itemsOf, unlessRefused } from "../../../operator/redis/server.ts";
-import { type LogReading, logReadingSchema } from "../../../operator/redis/table-logs.ts";
 import { unfit } from "../preflight.ts";
 import { EventCoverage } from "./event-coverage.ts";
 import { countCallsIn, countKeysIn, findSilentWrite, type Info, type MasterState, parseInfo } from "./master-state.ts";
@@ -50,7 +48,6 @@ const MESSAGE_BYTES = 64 * 1024 * 1024;
  * Behind a load balancer with N servers, N + 1 connections always suffice.
  */
 const MAX_CONNECTIONS = 256;
-const MAX_COUNT_ATTEMPTS = 10;
 const TRACKING_CHANNEL = "__redis__:invalidate";
 const EVENT_PATTERNS = ["__keyspace@*__:*", "__keyevent@*__:*"];
 const EVENT_CHANNEL = /^__key(space|event)@(\d+)__:/;
@@ -68,7 +65,6 @@ export class MasterWatch {
   #trackingRefusal = "";
   /** True if the user's ACL allows only some keys. Tracking then does not announce the other keys. */
   #hidesKeys = false;
-  #hasStartedEmpty = false;
   #hasCounters = true;
   #state: MasterState | undefined;
   #silentWrite: string | undefined;
@@ -118,10 +114,6 @@ export class MasterWatch {
         this.#deps.onDoubt(`the connection to ${this.name} was lost`);
       };
     }
-    const persistence = await this.#readInfo(control, "persistence");
-    this.#hasStartedEmpty = ["aof_enabled", "rdb_last_load_keys_loaded", "rdb_last_load_keys_expired"].every(
-      (field) => persistence.get(field) === "0",
-    );
     // Test whether the ACL lets this user access all keys, by probing a random key that only the pattern `*` can match.
     // This also works on a cluster node that does not own the key, because Redis checks the ACL before it answers MOVED.
     const probe = await control.send(["EXISTS", `\u0001${randomUUID()}`], REPLY_BYTES);
@@ -258,7 +250,7 @@ export class MasterWatch {
     const [slotMap, , info] = await Promise.all([
       kind === "cluster" ? this.#readSlotMap(control) : undefined,
       this.#checkTracking(),
-      kind === "table" ? this.#askLeaders(control) : this.#readMasterInfo(control),
+      kind === "table" ? this.#awaitLeaders(control) : this.#readMasterInfo(control),
     ]);
     const [calls, unsaved] = [countCallsIn(info), info.get("rdb_changes_since_last_save")];
     if (kind !== "table") this.#checkMaster(info, calls);
@@ -267,22 +259,11 @@ export class MasterWatch {
       name: this.name,
       runId: this.#pair?.info.get("run_id") ?? "",
       replicationId: info.get("master_replid") ?? "",
-      formerReplicationId: info.get("master_replid2") ?? "",
-      hasStartedEmpty: this.#hasStartedEmpty,
       calls,
       // Omit the change counter if the ACL hides some keys from this user. It would include writes to keys that are not imported.
       unsavedCount: unsaved === undefined || this.#hidesKeys ? undefined : Number(unsaved),
       slotMap,
-      logs: await this.#readLogs(control),
     };
-  }
-
-  /** Reads the log positions of an approximate table, whose counts cannot show whether it has lost data. */
-  async #readLogs(control: Connection): Promise<LogReading | undefined> {
-    const info = this.#pair?.info;
-    if (info === undefined || !isApproximate(info)) return undefined;
-    const slots = await unlessRefused(this.#ask(control, ["PIKA", "LOGS"]));
-    return logReadingSchema.safeParse({ tableId: info.get("table_id"), slots }).data;
   }
 
   async #readMasterInfo(control: Connection): Promise<Info> {
@@ -305,24 +286,13 @@ export class MasterWatch {
   }
 
   /**
-   * Waits until the pending invalidations of all of a table's leaders have arrived, and then returns INFO keyspace.
-   * It waits by sending DBSIZE. That command goes to every leader,
-   * and a leader's reply cannot overtake its earlier invalidations.
-   *
-   * An empty INFO keyspace can mean that a leader was slow. So it is believed only after a retry, and only if DBSIZE is 0 too.
+   * Waits until the pending invalidations of all of a table's leaders have arrived. A table reports all its changes, so there is
+   * no state to return. DBSIZE goes to every leader, and a leader's reply cannot overtake its earlier invalidations.
    */
-  async #askLeaders(control: Connection): Promise<Info> {
-    for (let attempt = 0; attempt < MAX_COUNT_ATTEMPTS; attempt++) {
-      const size = await this.#readSize(control);
-      const info = await this.#readInfo(control, "keyspace");
-      if (countKeysIn(info).keyCount > 0 || (size === 0 && attempt > 0)) return info;
-    }
-    throw interrupted("the source could not count its keys");
-  }
-
-  async #readSize(control: Connection): Promise<number> {
+  async #awaitLeaders(control: Connection): Promise<Info> {
     try {
-      return Number(await this.#ask(control, ["DBSIZE"]));
+      await this.#ask(control, ["DBSIZE"]);
+      return new Map();
     } catch (error) {
       if (codeOf(error) !== "Refused") throw error;
       if (!errorReplyOf(error).startsWith("NOPERM")) throw interrupted(messageOf(error));

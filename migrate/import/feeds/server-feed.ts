@@ -6,8 +6,7 @@
  *
  * Invariants
  * 1. From the first sign of a missed change until `onReset` is called, `isIntact` is false and `barrier` does not resolve.
- * 2. `onReset` is called only after a poll has confirmed that the source still has its data.
- *    That poll must have begun after the last sign of a missed change.
+ * 2. `onReset` is called only after a poll has succeeded that began after the last sign of a missed change.
  */
 
 import { backoffMs } from "../../../node/base/backoff.ts";
@@ -19,16 +18,7 @@ import { errorReplyOf, Server } from "../../../operator/redis/server.ts";
 import { identify } from "../../../operator/redis/survey.ts";
 import { formatKeys } from "../../../operator/redis/writer/progress.ts";
 import type { ChangeFeed, FeedListener } from "../follow/ports.ts";
-import {
-  countChanges,
-  findChange,
-  findLoss,
-  hasKeptLogs,
-  hasShrunk,
-  type Loss,
-  type MasterState,
-  sumOf,
-} from "./master-state.ts";
+import { countChanges, findChange, findLoss, type Loss, type MasterState } from "./master-state.ts";
 import { MasterWatch, type SourceKind } from "./master-watch.ts";
 
 export interface ServerFeedDeps {
@@ -38,7 +28,7 @@ export interface ServerFeedDeps {
 
 const POLL_MS = 1000;
 const BACKOFF = { initialMs: 50, maxMs: 1000 };
-/** A poll that takes longer than this counts as an outage, during which the source may have been replaced. */
+/** A poll that takes longer than this counts as an outage. */
 const SLOW_POLL_MS = 3000;
 /** How long the source may be a replica before the import fails. After a failover, DNS may point to the old master for a while. */
 const REPLICA_MS = 60_000;
@@ -72,11 +62,6 @@ class ServerFeed implements ChangeFeed {
   #failureCount = 0;
   #pollingSinceMs: number | undefined;
   #replicaSinceMs: number | undefined;
-  /**
-   * True from an outage of the source until the feed has recovered.
-   * Meanwhile, a sharp drop in a table's keys counts as data loss.
-   */
-  #wasUnseen = false;
   /** The promise that `barrier()` returns to all callers until the next poll begins. It resolves once that poll has succeeded. */
   #nextBarrier: PromiseWithResolvers<void> | undefined;
   #wake: (() => void) | undefined;
@@ -177,7 +162,6 @@ class ServerFeed implements ChangeFeed {
     const reason = this.#doubt;
     this.#doubt = this.#pollFailure = this.#replicaSinceMs = undefined;
     this.#failureCount = 0;
-    this.#wasUnseen = false;
     if (reason !== undefined) this.#listener?.onReset(reason);
   }
 
@@ -193,7 +177,6 @@ class ServerFeed implements ChangeFeed {
     // A long script only delays the change notifications.
     if (this.#doubt === undefined && errorReplyOf(error).startsWith("BUSY")) return;
     this.#doubt ??= this.#pollFailure;
-    this.#wasUnseen = true;
     this.#closeWatches(error);
   }
 
@@ -243,7 +226,6 @@ class ServerFeed implements ChangeFeed {
     const watches = this.#watches;
     this.#pollingSinceMs = this.#deps.clock.monotonicMs();
     const states = await Promise.all(watches.map((watch) => watch.poll())).finally(() => {
-      this.#wasUnseen ||= this.#isPollSlow && this.#doubt !== undefined;
       this.#pollingSinceMs = undefined;
     });
     checkSlots(states);
@@ -260,16 +242,9 @@ class ServerFeed implements ChangeFeed {
    * the reason why all keys must be copied again.
    */
   #compare(states: readonly MasterState[]): string | undefined {
-    if (this.#kind !== "table") {
-      refuseLoss(findLoss(this.#states, states));
-      return findChange(this.#states, states);
-    }
-    // A table reports all its changes, so the only thing left to detect is data loss.
-    // A sharp drop in its key count is treated as a loss only if it follows an outage. Otherwise clients have deleted the keys.
-    const [before, now] = [sumOf(this.#states), sumOf(states)];
-    const isKept = this.#states.every((former) => states.every((state) => hasKeptLogs(former, state)));
-    if (this.#wasUnseen && !isKept && hasShrunk(before, now)) refuseLoss({ who: "the source", before, now });
-    return undefined;
+    if (this.#kind === "table") return undefined;
+    refuseLoss(findLoss(this.#states, states));
+    return findChange(this.#states, states);
   }
 
   #pause(delayMs: number): Promise<void> {
@@ -314,12 +289,7 @@ function checkSlots(states: readonly MasterState[]): void {
 function refuseLoss(loss: Loss | undefined): void {
   if (loss === undefined) return;
   const counts = `${loss.who} had ${formatKeys(loss.before.keyCount)}, and has come back with ${formatKeys(loss.now.keyCount)}`;
-  const remedy =
-    "the target keeps its keys; restore the source before you run the import again, or switch to the target";
-  throw new OperatingError(
-    "SourceLost",
-    `${counts} although no flush was seen, so it seems to have lost its data: ${remedy}`,
-  );
+  throw new OperatingError("SourceLost", `${counts} although no flush was seen`);
 }
 
 function replicaError(error: unknown): OperatingError {

@@ -5,6 +5,7 @@ import { z } from "zod";
 import { codeOf, OperatingError } from "../../../node/base/errors.ts";
 import { logReadingSchema } from "../../../operator/redis/table-logs.ts";
 import { writeStateFile } from "../journal.ts";
+import { sourceHistorySchema } from "./core/source-history.ts";
 
 export const DEFAULT_STATE_FILE = "pika-import-follow.json";
 
@@ -18,11 +19,13 @@ const stateSchema = z.object({
   /** Identifies the import, as `SOURCE_URL to TARGET_URL`. The URLs have no passwords. */
   job: z.string(),
   /**
-   * Identifies the source's master processes at the start of the last run,
-   * so that the next run can detect a restart or a failover.
+   * Identifies the source's master processes at the start of the last run. It decides in a file without `sourceHistory`.
    * Empty if the source has no reliable identity.
    */
   sourceIdentity: z.string(),
+  /** See `KnownHistory`. The next run checks that the source still has these writes. */
+  sourceHistory: sourceHistorySchema.optional(),
+  isHistoryComplete: z.boolean().optional(),
   /**
    * Makes the names of this import's marker keys unique (target-markers.ts).
    * It is the source's URL in the first run, and stays the same if that URL changes. It defaults to the source's URL in `job`.
@@ -33,7 +36,7 @@ const stateSchema = z.object({
   /** The target's log positions when the last run stopped. The next run uses them to detect other clients' writes. */
   targetLogs: logReadingSchema.optional(),
   isFinished: z.boolean(),
-  /** The import has stopped because the source lost its data. */
+  /** The import has stopped because of a sign of lost data that `sourceHistory` does not show. */
   isSourceLost: z.boolean().optional(),
   /** True if the import stopped because another import had taken over its target. */
   isTakenOver: z.boolean().optional(),

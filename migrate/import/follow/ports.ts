@@ -32,7 +32,7 @@ export interface ChangeFeed {
   /** How the feed works, for display, such as "CLIENT TRACKING on 3 masters". `start` sets it. */
   readonly description: string;
   /**
-   * Whether the source is known to still have its data. For example, this is false after a lost connection, until the source has
+   * Whether the feed has no sign of a missed change. For example, this is false after a lost connection, until the source has
    * been checked again. While it is false, a key that is missing in the source must not be deleted in the target.
    */
   readonly isIntact: boolean;

@@ -12,7 +12,7 @@ import { describeVerdict, isComplete } from "../../../node/meta/safety/verdict.t
 import type { FollowOptions } from "../../../operator/cli/import-verb.ts";
 import { type Address, readAddress, type Side } from "../../../operator/redis/address.ts";
 import { labelWithLogin } from "../../../operator/redis/login-label.ts";
-import { type ImportDeps, Patience } from "../../../operator/redis/patience.ts";
+import { type ImportDeps, Patience, type Printer } from "../../../operator/redis/patience.ts";
 import { formatKeys } from "../../../operator/redis/writer/progress.ts";
 import { createServerFeed } from "../feeds/server-feed.ts";
 import { introduce } from "../import-steps.ts";
@@ -23,12 +23,15 @@ import { Cutover } from "./cutover.ts";
 import { DEFAULT_STATE_FILE, type FollowState, readState, writeState } from "./follow-state.ts";
 import { FollowStatus } from "./follow-status.ts";
 import { Follower, type FollowerDeps } from "./follower.ts";
+import { HistoryGuard } from "./history-guard.ts";
 import { findMissingCount } from "./key-census.ts";
 import { type Leaving, leaveTarget } from "./leave-target.ts";
-import type { ChangeFeed } from "./ports.ts";
+import { findDoubt, type LossCheckDeps, refuseLoss } from "./loss-check.ts";
+import type { ChangeFeed, FeedListener } from "./ports.ts";
+import type { ServerKeyspace } from "./server-keyspace.ts";
 import { ServerKeyspaces } from "./server-keyspaces.ts";
 import { SharedPatience } from "./shared-patience.ts";
-import { checkStart, splitJob } from "./start-checks.ts";
+import { checkStart, type Start, type StartRequest, splitJob } from "./start-checks.ts";
 import { TargetClaim } from "./target-claim.ts";
 import { WriteTally } from "./write-tally.ts";
 
@@ -46,13 +49,57 @@ interface Following extends FollowerDeps {
 
 const MAX_BACKLOG_BYTES = 64 * 1024 * 1024;
 const STATUS_MS = 1000;
+/** The codes of the errors that end a run because the source may have lost writes. */
+const DOUBTS: readonly unknown[] = ["SourceChanged", "SourceLost"];
+/** How often one process resumes after such an error. */
+const MAX_RESUMPTIONS = 100;
 
 /**
  * Runs `pika import --follow` until a `pika import finish` succeeds. Returns whether the target has all of the source's data.
  * @throws OperatingError if the import could not begin or continue, or the signal's reason.
  */
-export function runFollow(options: FollowOptions, deps: FollowDeps): Promise<boolean> {
-  return new FollowingImport(options, deps).run();
+export async function runFollow(options: FollowOptions, deps: FollowDeps): Promise<boolean> {
+  const run = () => new FollowingImport(options, deps).run();
+  for (let count = 0; ; count++) {
+    try {
+      // The first start reports a wrong address at once. A later one waits, because a restarted source may not serve yet.
+      return await (count === 0 ? run() : new Patience(options.patienceSeconds, deps).insist(run));
+    } catch (error) {
+      if (!DOUBTS.includes(codeOf(error)) || count === MAX_RESUMPTIONS) throw error;
+      // Resume like a stopped import, whose checks find out whether the target has data that the source lacks.
+      deps.output.line(`stopped copying: ${messageOf(error)}`);
+    }
+  }
+}
+
+/** Returns a listener that takes every missed change for a possible loss. That is all one can do if the source hides its history. */
+function distrust(follower: Follower, isHidden: () => boolean): FeedListener {
+  const doubt = (reason: string) => {
+    if (isHidden()) follower.onFailure(new OperatingError("SourceChanged", reason));
+  };
+  return {
+    onKeys: (keys, database) => follower.onKeys(keys, database),
+    onRevertedKeys(keys, database) {
+      doubt("a leader of the source has changed");
+      follower.onRevertedKeys(keys, database);
+    },
+    onReset(reason) {
+      doubt(reason);
+      follower.onReset(reason);
+    },
+    onFailure: (error) => follower.onFailure(error),
+  };
+}
+
+/** Prints what the two ends are. @throws OperatingError `Unfit` if the source cannot be followed. */
+async function introduceEnds({ ends, plan }: ServerKeyspace, output: Printer): Promise<void> {
+  if (plan.source.product === "Kvrocks" || plan.source.product === "Pika") {
+    const remedy = "stop the writes and import without --follow (docs/operations/migrate.md)";
+    throw new OperatingError("Unfit", `${plan.source.product} does not announce its changes: ${remedy}`);
+  }
+  await introduce(ends.source, plan.source, output);
+  await introduce(ends.target, plan.target, output);
+  if (plan.whyByType !== undefined) output.line(`copying by type: ${plan.whyByType}`);
 }
 
 class FollowingImport {
@@ -104,14 +151,13 @@ class FollowingImport {
     await aborted(signal);
     await this.#closed;
     output.status("");
-    this.#control.stop({ kind: "failed", text: `the import has stopped: ${messageOf(signal.reason)}` });
+    const isInDoubt = DOUBTS.includes(codeOf(signal.reason));
+    const next = isInDoubt ? "; see its output, and finish again if it reports being in sync" : "";
+    this.#control.stop({ kind: "failed", text: `the import has stopped: ${messageOf(signal.reason)}${next}` });
     if (this.#isComplete !== undefined) return this.#isComplete;
-    const state = this.#following?.state;
-    if (state === undefined) throw signal.reason;
-    // Record in the state file that the source has lost data, so that the next run refuses to start.
-    // Otherwise a Kubernetes Job would restart the import, which would delete the lost keys from the target too.
-    if (codeOf(signal.reason) === "SourceLost") writeState(this.#stateFile, { ...state, isSourceLost: true });
-    else if (codeOf(signal.reason) !== "TakenOver") output.line("not finished: run the same command again to continue");
+    if (this.#following !== undefined && !isInDoubt && codeOf(signal.reason) !== "TakenOver") {
+      output.line("not finished: run the same command again to continue");
+    }
     throw signal.reason;
   }
 
@@ -125,8 +171,7 @@ class FollowingImport {
   }
 
   async #close(reason: unknown): Promise<void> {
-    const canResume = this.#isComplete === undefined && codeOf(reason) !== "SourceLost";
-    if (canResume && this.#leave !== undefined) {
+    if (this.#isComplete === undefined && this.#leave !== undefined) {
       await this.#leave(reason).catch((error: unknown) => this.#deps.output.line(messageOf(error)));
     }
     for (const close of this.#closers) close(reason);
@@ -137,12 +182,18 @@ class FollowingImport {
     else this.#closers.push(close);
   }
 
-  async #start(addresses: Readonly<Record<Side, Address>>): Promise<void> {
+  async #start(given: Readonly<Record<Side, Address>>): Promise<void> {
     const { clock, output, random, createFeed } = this.#deps;
     const { patienceSeconds, deletesExtra, overwritten, skipsFunctions = false } = this.#options;
     const [signal, stateFile, runId] = [this.#signal, this.#stateFile, this.#runId];
     const saved = readState(stateFile);
     const patience = new SharedPatience(new Patience(patienceSeconds, { ...this.#deps, signal }));
+    const onChange = () => {
+      if (this.#leave !== undefined) saveState();
+    };
+    const guard = new HistoryGuard(given.source, { clock, onChange, onBreak: this.#end });
+    this.#closeAtEnd((reason) => guard.close(reason));
+    const addresses = { ...given, source: { ...given.source, guard } };
     const keyspaces: ServerKeyspaces = new ServerKeyspaces(addresses, {
       clock,
       pace: new ScanPace(this.#options.maxKeysPerSecond, { clock, signal, isLifted: () => this.#finish !== undefined }),
@@ -152,13 +203,7 @@ class FollowingImport {
     this.#closeAtEnd((reason) => keyspaces.close(reason));
     await keyspaces.start();
     const { ends, plan } = keyspaces.at(0);
-    if (plan.source.product === "Kvrocks" || plan.source.product === "Pika") {
-      const remedy = "stop the writes and import without --follow (docs/operations/migrate.md)";
-      throw new OperatingError("Unfit", `${plan.source.product} does not announce its changes: ${remedy}`);
-    }
-    await introduce(ends.source, plan.source, output);
-    await introduce(ends.target, plan.target, output);
-    if (plan.whyByType !== undefined) output.line(`copying by type: ${plan.whyByType}`);
+    await introduceEnds(keyspaces.at(0), output);
 
     await patience.insist(() => keyspaces.discover());
     await patience.insist(() => keyspaces.addTargetDatabases());
@@ -175,20 +220,20 @@ class FollowingImport {
     };
     const steps = createFinalSteps(scope, { clock });
     this.#closeAtEnd((reason) => steps.stop(reason));
-    const feed = createFeed?.(addresses.source) ?? createServerFeed(addresses.source, { clock, random });
+    const feed = createFeed?.(given.source) ?? createServerFeed(given.source, { clock, random });
     this.#atEnd(() => feed.stop());
     const parts = { clock, output, keyspaces, feed, steps, patience, signal, fail: this.#end };
     const follower = new Follower({ maxBacklogBytes: MAX_BACKLOG_BYTES }, parts);
-    // Start the change feed before `checkStart`.
-    // Otherwise the source could lose its data between the two, and neither would notice.
-    await patience.insist(() => feed.start(follower));
+    // Start the feed and the guard before the checks. Otherwise the source could lose its data in between, unnoticed.
+    await patience.insist(() => feed.start(distrust(follower, () => guard.isHidden)));
+    const confirmHidden = () => feed.confirmSource?.() ?? feed.barrier();
+    await patience.insist(() => guard.start({ server: ends.source, facts: plan.source, confirmHidden }));
     // Watch from before `checkStart`, because the first pass does not scan a target that it has found empty.
     await patience.insist(() => keyspaces.watchWriters());
     const job = `${addresses.source.label} to ${addresses.target.label}`;
     const request = { job, stateFile, saved, runId, markerSalt, deletesExtra, overwritten };
-    const start = await patience.insist(() => checkStart(request, keyspaces, { clock, random, signal }));
-    const { state, isTargetEmpty } = start;
-    if (!isTargetEmpty || this.#options.isDryRun) for (const line of describePlan(start.plan)) output.line(line);
+    const { state, isTargetEmpty, plan: stepPlan } = await this.#check(request, { ...parts, guard });
+    if (!isTargetEmpty || this.#options.isDryRun) for (const line of describePlan(stepPlan)) output.line(line);
     if (this.#options.isDryRun) {
       output.line(DRY_RUN_END);
       this.#isComplete = true;
@@ -196,9 +241,12 @@ class FollowingImport {
     }
     const saveState = () => {
       signal.throwIfAborted();
-      writeState(stateFile, state);
+      writeState(stateFile, { ...state, sourceHistory: guard.history });
       this.#leave = (reason) =>
-        this.#saveStop(state, { runId, keyspaces, writers: [...keyspaces.targets, ...steps.targets], reason });
+        this.#saveStop(
+          { ...state, sourceHistory: guard.history, isHistoryComplete: true },
+          { runId, keyspaces, writers: [...keyspaces.targets, ...steps.targets], reason },
+        );
     };
     // When resuming, save the state first, which drops the log positions of the last stop (`targetLogs`).
     // `steps.start` writes to the target. After a crash, the old positions would make that write look like another client's.
@@ -220,15 +268,32 @@ class FollowingImport {
     );
   }
 
+  /** Checks that the import may start. A resumed one must not lose data that only the target has. */
+  async #check(request: StartRequest, deps: LossCheckDeps & { readonly guard: HistoryGuard }): Promise<Start> {
+    const { keyspaces, patience, guard, signal } = deps;
+    const { clock, random } = this.#deps;
+    const { acceptedLoss, deletesExtra, skipsFunctions = false } = this.#options;
+    const check = () => patience.insist(() => checkStart(request, keyspaces, { clock, random, signal }));
+    const start = await check();
+    const { saved } = request;
+    if (saved?.isFinished !== false || start.isTargetEmpty) return start;
+    const doubt = findDoubt(saved, { history: guard.history, identity: start.state.sourceIdentity });
+    if (doubt === undefined) return start;
+    await refuseLoss({ saved, doubt, acceptedLoss, skipsFunctions, deletesExtra }, deps);
+    // The comparison can take long, and the import has no claim on the target meanwhile.
+    return await check();
+  }
+
   async #saveStop(state: FollowState, leaving: Leaving): Promise<void> {
-    const save = (more: Pick<FollowState, "isTakenOver" | "targetLogs">) => {
-      if (this.#control.isOwned) writeState(this.#stateFile, { ...state, ...more });
+    const isTakenOver = codeOf(leaving.reason) === "TakenOver";
+    // Record these two causes for the next run. Otherwise a Kubernetes Job would restart this import, which would delete the other
+    // import's keys, or those that the source has lost.
+    const cause = isTakenOver ? { isTakenOver } : codeOf(leaving.reason) === "SourceLost" ? { isSourceLost: true } : {};
+    const save = (more: Pick<FollowState, "targetLogs">) => {
+      if (this.#control.isOwned) writeState(this.#stateFile, { ...state, ...cause, ...more });
     };
     const left = leaveTarget(leaving, this.#deps.clock);
-    const isTakenOver = codeOf(leaving.reason) === "TakenOver";
-    // Record that another import has taken over the target, so that the next run refuses to start.
-    // Otherwise a Kubernetes Job would restart this import, which would delete the other import's keys.
-    if (isTakenOver) save({ isTakenOver });
+    save({});
     const targetLogs = await left;
     if (targetLogs !== undefined && !isTakenOver) save({ targetLogs });
   }

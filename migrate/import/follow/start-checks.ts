@@ -2,7 +2,7 @@
  * Checks whether `pika import --follow` may start, and builds its plan.
  * Such an import deletes every key that exists only in the target. To prevent data loss, the checks refuse:
  * - a target whose keys may belong to somebody else;
- * - a source that seems to have lost its data.
+ * - an empty source for a target that is not empty. For a resumed import, loss-check.ts checks the source instead.
  *
  * A refusal is an OperatingError `Unfit` or `StateFile`.
  */
@@ -104,8 +104,9 @@ export async function checkStart(
   };
   if (!isTargetEmpty && !isResumed && !request.deletesExtra) throw refuseExtraKeys(plan, sample);
   refuseMistake(plan, request.overwritten);
-  const isSameSource = isResumed && state.sourceIdentity !== "" && state.sourceIdentity === saved.sourceIdentity;
-  if (!isTargetEmpty && !isSameSource) refuseLostSource(sample, { isResumed, stateFile });
+  if (!isTargetEmpty && !isResumed && sample.isSourceEmpty) {
+    throw unfit("the source is empty and the target is not: the source may have lost its data, so nothing was deleted");
+  }
   return { state, plan, isTargetEmpty };
 }
 
@@ -157,10 +158,6 @@ function refuseEndedImport({ job, stateFile, saved }: StartRequest): void {
     const finding = "another import has taken over the target, which now has that import's data";
     throw unfit(`${finding}: to overwrite it, ${describeStartOver(stateFile)}`);
   }
-  if (saved?.isFinished === false && saved.isSourceLost) {
-    const finding = "this import has stopped because the source lost data, and the target may have the only copy";
-    throw unfit(`${finding}: to make it equal to the source again, ${describeStartOver(stateFile)}`);
-  }
 }
 
 /**
@@ -174,20 +171,6 @@ function refuseExtraKeys(plan: StepPlan, { targetCount, sharedCount }: Sample): 
       ? "If it is an old copy of the source, empty it or pass --delete-extra"
       : "Check that the URLs are not swapped, and import into an empty target";
   return unfit([`the target is not empty, and --follow would ${plan.effect}`, writes ?? [], remedy].flat().join(". "));
-}
-
-function refuseLostSource(
-  { targetCount, sharedCount, isSourceEmpty }: Sample,
-  { isResumed, stateFile }: { readonly isResumed: boolean; readonly stateFile: string },
-): void {
-  if (isSourceEmpty) {
-    throw unfit("the source is empty and the target is not: the source may have lost its data, so nothing was deleted");
-  }
-  if (isResumed && 2 * sharedCount < targetCount) {
-    const finding = `it has only ${sharedCount} of ${targetCount} sampled keys of the target`;
-    const remedy = `If that is right, ${describeStartOver(stateFile)}`;
-    throw unfit(`the source may have lost its data or be another server: ${finding}. ${remedy}`);
-  }
 }
 
 function describeStartOver(stateFile: string): string {

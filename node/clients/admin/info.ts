@@ -155,6 +155,7 @@ export class InfoText {
       quotaLines(table.limits, section, human),
       section === "server" && this.#identify(table),
       section === "server" && table.isReadOnly && { table_read_only: 1 },
+      section === "server" && (table.isSynchronous || table.isConsistent) && { table_durable: 1 },
       section === "server" && table.standby !== undefined && { table_standby: table.standby },
       section === "server" && table.isApproximate && { table_key_count: "approximate" },
       // The counts of an approximate table are exact only if its slots confirm that, which `write` waits for.

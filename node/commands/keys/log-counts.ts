@@ -1,4 +1,7 @@
-/** PIKA LOGS. Comparing two of its replies shows whether a table was written to in between (docs/formats/import-state.md). */
+/**
+ * PIKA LOGS and PIKA HISTORY. Comparing two replies to the first shows whether a table was written to in between, and comparing
+ * two to the second whether it has lost writes (docs/formats/import-state.md).
+ */
 
 import type { DataCommand, DataContext } from "../table/command.ts";
 import { defineCommands } from "../table/command-rows.ts";
@@ -10,7 +13,16 @@ function executeLogs({ reply, tx: { slot }, logCountsOf }: DataContext): void {
     reply.error("ERR PIKA LOGS can run only at a slot's leader");
     return;
   }
-  const row = [slot, counts.term, counts.index, counts.noops, counts.fieldExpiries, counts.evictions];
+  writeRow(reply, [slot, counts.term, counts.index, counts.noops, counts.fieldExpiries, counts.evictions]);
+}
+
+function executeHistory({ reply, tx: { slot }, logHistoryOf }: DataContext): void {
+  const log = slot === undefined ? undefined : logHistoryOf?.(slot);
+  if (slot === undefined || log === undefined) reply.error("ERR PIKA HISTORY can run only at a slot's leader");
+  else writeRow(reply, [slot, log.leadTerm, log.term, log.index, log.leadOrigin.term, log.leadOrigin.index]);
+}
+
+function writeRow(reply: DataContext["reply"], row: readonly number[]): void {
   reply.array(1);
   reply.array(row.length);
   for (const number of row) reply.integer(number);
@@ -26,5 +38,15 @@ export const logCountCommands: readonly DataCommand[] = defineCommands("server",
     fanOut: { over: "leaders", join: "rows" },
     traits: ["leaderOnly"],
     docs: "7.0.0 | O(1) for each slot | Returns for each slot its number, term and last log index, and how many entries its leader has made for no-ops, expired fields and evictions.",
+  },
+  {
+    name: "pika|history",
+    arity: 2,
+    flags: ["readonly", "fast"],
+    keys: NO_KEYS,
+    execute: executeHistory,
+    fanOut: { over: "leaders", join: "rows" },
+    traits: ["leaderOnly"],
+    docs: "7.0.0 | O(1) for each slot | Returns for each slot its number, its leader's term, and the term and index of its last log entry, now and when that leader began.",
   },
 ]);

@@ -49,6 +49,14 @@ export interface LogCounts {
   readonly evictions: number;
 }
 
+/** The last entry of a slot's log, now and when this replica began to lead. */
+export interface LogHistory {
+  readonly leadTerm: number;
+  readonly term: number;
+  readonly index: number;
+  readonly leadOrigin: { readonly term: number; readonly index: number };
+}
+
 /** The inputs and the output of a data command. One object is reused for all commands, so do not keep a reference to it. */
 export interface DataContext {
   readonly argv: Argv;
@@ -69,6 +77,7 @@ export interface DataContext {
   readonly frequencyOf?: (position: number) => number;
   /** Returns a slot's log counters, for PIKA LOGS. Absent if commands run without a log. */
   readonly logCountsOf?: (slot: number) => LogCounts | undefined;
+  readonly logHistoryOf?: (slot: number) => LogHistory | undefined;
   /**
    * `emptyPolls` records in memory the stream reads that found no entries, so that they need not be logged.
    * `table` is the table id under which to record them. If both are absent, every such read is logged.

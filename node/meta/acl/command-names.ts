@@ -27,13 +27,13 @@ latency|doctor latency|graph latency|help latency|histogram latency|history late
 linsert llen lmove lmpop lolwut lpop lpos lpush lpushx lrange lrem lset ltrim memory|doctor memory|help
 memory|malloc-stats memory|purge memory|stats memory|usage mget module|help module|list module|load module|loadex
 module|unload monitor move mset msetex msetnx multi object|encoding object|freq object|help object|idletime
-object|refcount persist pexpire pexpireat pexpiretime pfadd pfcount pfmerge pika|expiring pika|freq pika|keyspace
-pika|logs ping pkcluster|help pkcluster|info pkcluster|keyrange pkcluster|myid pkcluster|nodes pkcluster|ranges
-pkcluster|slots pkhrscanrange pkhscanrange pkpatternmatchdel pkrestore|abort pkrestore|begin pkrestore|end
-pkrestore|help pkrestore|report pkrestore|state pkrscanrange pkscanrange pksetexat psetex psubscribe pttl publish
-pubsub|channels pubsub|help pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub punsubscribe quit
-randomkey readonly readwrite rename renamenx replicaof reset restore role rpop rpoplpush rpush rpushx sadd save scan
-scanx scard script|debug script|exists script|flush script|help script|kill script|load sdiff sdiffstore select
+object|refcount persist pexpire pexpireat pexpiretime pfadd pfcount pfmerge pika|expiring pika|freq pika|history
+pika|keyspace pika|logs ping pkcluster|help pkcluster|info pkcluster|keyrange pkcluster|myid pkcluster|nodes
+pkcluster|ranges pkcluster|slots pkhrscanrange pkhscanrange pkpatternmatchdel pkrestore|abort pkrestore|begin
+pkrestore|end pkrestore|help pkrestore|report pkrestore|state pkrscanrange pkscanrange pksetexat psetex psubscribe pttl
+publish pubsub|channels pubsub|help pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub punsubscribe
+quit randomkey readonly readwrite rename renamenx replicaof reset restore role rpop rpoplpush rpush rpushx sadd save
+scan scanx scard script|debug script|exists script|flush script|help script|kill script|load sdiff sdiffstore select
 sentinel|ckquorum sentinel|failover sentinel|get-master-addr-by-name sentinel|help sentinel|master sentinel|masters
 sentinel|monitor sentinel|myid sentinel|remove sentinel|replicas sentinel|reset sentinel|sentinels sentinel|set
 sentinel|slaves set setbit setex setnx setrange shutdown sinter sintercard sinterstore sismember slaveof slowlog|get

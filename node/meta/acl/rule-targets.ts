@@ -17,9 +17,9 @@ const OPEN_CONTAINER = "debug";
 
 /**
  * Subcommands that an ACL rule may not name, because the previous release would refuse the stored rule.
- * No rule needs to name them. A rule for `pika` or `@read` also covers `pika|logs`.
+ * No rule needs to name them. A rule for `pika` or `@read` also covers them.
  */
-const UNNAMED = ["pika|logs"];
+const UNNAMED = ["pika|history", "pika|logs"];
 
 const NAMES: ReadonlySet<string> = new Set(
   [...COMMAND_NAMES.trim().split(/\s+/), ...ABSENT].filter((name) => !UNNAMED.includes(name)),

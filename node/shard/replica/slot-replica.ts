@@ -252,7 +252,9 @@ export class SlotReplica implements ReplicaLog {
     this.dropPartialCopy();
     await this.applyAll();
     if (this.#term !== term || this.shard.role !== "leader") return;
-    this.shard.log.leadTerm = term;
+    const { log } = this.shard;
+    log.leadTerm = term;
+    log.leadOrigin = { term: log.term, index: log.index };
     this.shard.leadership?.openSlot?.(this.slot);
     this.shard.becomeReady();
   }

@@ -3,7 +3,7 @@
 import type { PikaProcess } from "../../support/processes/pika-process.ts";
 import type { Dice } from "../../swarm/plan/dice.ts";
 import { demandEqual, demandSuccess, findMissingConsent, type StartFacts, Violation } from "../invariants.ts";
-import { BRIEF, DATABASES, databaseOf, familyOf, isWorkKey, listSome, selectKeys } from "../keys.ts";
+import { DATABASES, databaseOf, isWorkKey, listSome, selectKeys } from "../keys.ts";
 import { Route } from "../route.ts";
 import { RIGHTS } from "../setup.ts";
 import type { Job, Step, World } from "../world.ts";
@@ -28,11 +28,10 @@ function listRivals(world: World, route: Route): Job[] {
   return world.jobsAt("target", route.target.place).filter(overlaps);
 }
 
-/** Returns the fraction of the target's keys that also exist in the source. */
-function measureShared(route: Route): number {
+/** Whether the target has a key that the source lacks. */
+function lacksKeys(route: Route): boolean {
   const inSource = new Set(route.keysOf("source").map(route.nameInTarget));
-  const keys = route.keysOf("target");
-  return keys.length === 0 ? 1 : keys.filter((name) => inSource.has(name)).length / keys.length;
+  return route.keysOf("target").some((name) => route.isAtRest(name) && !inSource.has(name));
 }
 
 function observeStart(world: World, request: Request): StartFacts {
@@ -44,8 +43,7 @@ function observeStart(world: World, request: Request): StartFacts {
   const facts = { ...request, hasKeys: route.keysOf("target").length > 0, usedBy };
   if (earlier?.state !== "stopped") return facts;
   const { database, place } = earlier.route.source;
-  const hasOtherSource =
-    database !== route.source.database || (place !== route.source.place && measureShared(route) === 0);
+  const hasOtherSource = database !== route.source.database || (place !== route.source.place && lacksKeys(route));
   const wasUsedMeanwhile = route.target.place.writtenStep > earlier.stoppedStep;
   return { ...facts, resume: { hasOtherSource, wasUsedMeanwhile, hasReading: earlier.hasReading } };
 }
@@ -61,17 +59,7 @@ function mustBegin(world: World, { route, stateFile, deletesExtra, overwrites }:
   const { source } = earlier.route;
   const isSameSource = source.place === route.source.place && source.database === route.source.database;
   const isUntouched = place.touchedStep <= earlier.stoppedStep && earlier.foreign.size === 0;
-  const looksAlike = measureShared(route) > 0.9 && !hasManyBriefKeys(route);
-  return earlier.state === "stopped" && isSameSource && isUntouched && hasSource && looksAlike;
-}
-
-/**
- * Whether the import stopped when it had copied many short-lived keys, but not yet their deletion.
- * The source then lacks much of the target's sample, and the import rightly suspects that the source has lost data.
- */
-function hasManyBriefKeys(route: Route): boolean {
-  const briefKeys = route.target.place.listed.filter((name) => route.covers(name) && familyOf(name) === BRIEF);
-  return 3 * briefKeys.length > route.keysOf("target").length;
+  return earlier.state === "stopped" && isSameSource && isUntouched && hasSource;
 }
 
 async function begin(world: World, dice: Dice, request: Request): Promise<void> {

@@ -2,12 +2,10 @@
 
 import { expect, onTestFinished, test } from "vitest";
 import { compareAsText } from "../../support/backup/compare-bench.ts";
-import { startFeed } from "../../support/backup/feed-bench.ts";
 import { finish, follow, newStateFile } from "../../support/backup/follow-bench.ts";
 import { importBetween, openEnd, type Rewrite, startProxy, startRedis } from "../../support/backup/import-bench.ts";
 import { LiveNode } from "../../support/nodes/live-node.ts";
 import { APPROXIMATE, addPhantomKeys, holdSweeps } from "../../support/nodes/phantom-keys.ts";
-import { waitFor } from "../../support/wait-for.ts";
 
 const refuse =
   (...words: string[]): Rewrite =>
@@ -90,19 +88,4 @@ test("import finish does not take a corrected count of the source for expiries t
     void source.send([["MULTI"], ["SET", "lock", "1"], ["DEL", "lock"], ["EXEC"]]).then(source.resume);
   };
   expect((await finish(stateFile)).result).toMatch(/^the source still takes writes: 1 key came and went or expired/);
-});
-
-test("a change feed does not take a correction of the counts during an outage for a loss of data", async () => {
-  const table = await startInexact(0);
-  let isDown = false;
-  const url = await startProxy(table, (command) => (isDown ? "cut" : command));
-  await table.ask("SET", "k", "v");
-  const { feed, failures, take } = await startFeed(url);
-  isDown = true;
-  const taken = take();
-  await waitFor(() => !feed.isIntact);
-  await table.resume();
-  await waitFor(async () => (await table.ask("DBSIZE")) === 1);
-  isDown = false;
-  expect([(await taken).resets.length, failures]).toEqual([1, []]);
 });

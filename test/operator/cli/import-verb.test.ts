@@ -119,6 +119,7 @@ test("`import finish` is a subcommand, but `finish` is a file name if a target f
   expect((await run(["dump.rdb"])).errors).toContain("missing required argument 'target'");
   expect((await run(["--follow", "dump.rdb", target])).errors).toContain("--follow needs a server's URL");
   expect((await run(["--delete-extra", target, target])).errors).toContain("--delete-extra needs --follow");
+  expect((await run(["--accept-source-loss", "1", target, target])).errors).toContain("loss needs --follow");
 });
 
 test("import --max-keys-per-second lowers the SCAN count, and needs a source URL and a positive number", async () => {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { findChange, findLoss, hasKeptLogs, type MasterState } from "../../../../migrate/import/feeds/master-state.ts";
+import { findChange, findLoss, type MasterState } from "../../../../migrate/import/feeds/master-state.ts";
 import { parseSlotMap } from "../../../../migrate/import/feeds/slot-map.ts";
 
 function master(id: string, slots: string, more: Partial<MasterState> = {}): MasterState {
@@ -8,8 +8,6 @@ function master(id: string, slots: string, more: Partial<MasterState> = {}): Mas
     name: id,
     runId: id,
     replicationId: `history of ${id}`,
-    formerReplicationId: "",
-    hasStartedEmpty: false,
     keyCount,
     lastingCount: keyCount,
     calls: new Map([["set", 5]]),
@@ -22,16 +20,9 @@ const [A, B, C] = [master("a", "0-99"), master("b", "100-199"), master("c", "200
 const calling = (command: string) => new Map([["set", 5]]).set(command, 1);
 
 it.each([
-  ["a master has come back empty", master("c2", "200-299", { keyCount: 0 }), true],
-  ["a master has come back from an old snapshot", master("c2", "200-299", { keyCount: 400 }), true],
-  ["a master has started empty and was refilled", master("c2", "200-299", { hasStartedEmpty: true }), true],
   ["a reload has emptied a master", master("c", "200-299", { keyCount: 0, calls: calling("debug") }), true],
   ["a master was flushed", master("c", "200-299", { keyCount: 0, calls: calling("flushall") }), false],
-  [
-    "a replica was promoted",
-    master("d", "200-299", { hasStartedEmpty: true, formerReplicationId: C.replicationId }),
-    false,
-  ],
+  ["a replica was promoted", master("d", "200-299"), false],
   ["the slots have moved to a new master", master("d", "200-298"), false],
   ["the slots were given to a new master without their keys", master("d", "200-298", { keyCount: 9 }), true],
 ])("findLoss decides whether the source has lost data: %s", (_, third, isLost) => {
@@ -47,13 +38,4 @@ it("findLoss reports a removed master as a loss, unless its keys have moved to a
 it("findLoss does not mistake deleted or expired keys for a loss of data", () => {
   const emptied = master("a", "0-99", { keyCount: 0 });
   expect([findLoss([A], [emptied]), findChange([A], [emptied])]).toEqual([undefined, undefined]);
-  const sessions = master("a", "0-99", { keyCount: 9000, lastingCount: 1000 });
-  expect(findLoss([sessions], [master("a2", "0-99")])).toBeUndefined();
-});
-
-it("hasKeptLogs accepts a failover, but not a lost slot, another table, an empty one or hidden logs", () => {
-  const table = (index: number, tableId = "1", keyCount = 10) =>
-    master("a", "0-99", { keyCount, logs: { tableId, slots: [[0, 1, index, 0, 0, 0]] } });
-  const later = [table(1200), table(990), table(5), table(1200, "2"), table(1200, "1", 0), A];
-  expect(later.map((now) => hasKeptLogs(table(1000), now))).toEqual([true, true, false, false, false, false]);
 });

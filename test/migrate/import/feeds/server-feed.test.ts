@@ -124,18 +124,6 @@ describe("a change feed that uses CLIENT TRACKING", () => {
     expect((await take()).resets).toHaveLength(1);
   });
 
-  it("counts the keys again if a table's INFO keyspace is empty, which happens when a leader is slow", async () => {
-    const source = await startTable();
-    await fill(source, 200);
-    let emptyCount = 0;
-    const url = await startProxy(source, (command) =>
-      command[1] === "keyspace" && emptyCount-- > 0 ? ["INFO", "none"] : command,
-    );
-    const { take } = await startFeed(url);
-    emptyCount = 2;
-    expect(await take()).toEqual(NOTHING);
-  });
-
   it("requires a final full pass if INFO commandstats is unavailable, because a SWAPDB would go unnoticed", async () => {
     const url = await startProxy(await startRedis(), (command) =>
       command[1] === "commandstats" ? ["INFO", "none"] : command,
@@ -145,21 +133,6 @@ describe("a change feed that uses CLIENT TRACKING", () => {
 });
 
 describe("when the server at the source's address changes", () => {
-  it.each([
-    ["empty", startRedis, 0],
-    ["refilled by the application", startRedis, 300],
-    ["an empty table", startTable, 0],
-  ])("the feed fails with SourceLost if the new server is %s", async (_, start, refilledCount) => {
-    const [source, next] = await Promise.all([start(), start()]);
-    await fill(source, 200);
-    if (refilledCount > 0) await fill(next, refilledCount);
-    const front = await startFront(source);
-    const { feed, failures, take } = await startFeed(front.url);
-    front.switchTo(next);
-    await expect(take()).rejects.toMatchObject({ code: "SourceLost" });
-    expect([feed.isIntact, failures.length]).toEqual([false, 1]);
-  });
-
   it("the feed waits while the new server is the source's replica, and emits a reset once it is promoted", async () => {
     const source = await startRedis("--repl-diskless-sync-delay", "0");
     await fill(source, 200);

@@ -135,9 +135,13 @@ test("an import deletes the target's extra keys only with --delete-extra, which 
   await source.ask("RENAME", "deleted", "renamed");
   await source.ask("RENAME", "kept", "moved");
   const saved = readFileSync(stateFile, "utf8");
-  writeFileSync(stateFile, JSON.stringify({ ...JSON.parse(saved), sourceIdentity: "another process" }));
-  expect(await follow(source, target, { stateFile }).result).toMatch(/has only 0 of 2 sampled keys of the target/);
-  writeFileSync(stateFile, saved);
+  writeFileSync(
+    stateFile,
+    JSON.stringify({ ...JSON.parse(saved), sourceHistory: undefined, sourceIdentity: "another process" }),
+  );
+  expect(await follow(source, target, { stateFile }).result).toMatch(/would now delete: 2 keys/);
+  // A state file of 0.8.0 has no history, but its identity proves that the source has not restarted.
+  writeFileSync(stateFile, JSON.stringify({ ...JSON.parse(saved), sourceHistory: undefined }));
   const second = follow(source, target, { stateFile });
   await second.copied();
   expect([(await finish(stateFile)).result, await second.result]).toEqual([true, true]);
@@ -167,7 +171,7 @@ test("the keys-per-second limit slows the initial copy, but neither changed keys
   expect([(await finish(stateFile)).result, await run.result, await target.ask("DBSIZE")]).toEqual([true, true, 1200]);
 });
 
-test("import --follow refuses to restart after the source has lost its data", async () => {
+test("import --follow refuses to restart after its feed has seen a loss of data", async () => {
   const [source, target] = await Promise.all([startRedis(), startRedis()]);
   const stateFile = join(makeFolder(), "state.json");
   const listeners: FeedListener[] = [];
@@ -178,9 +182,11 @@ test("import --follow refuses to restart after the source has lost its data", as
   const options = { source, target, stateFile, deletesExtra: false, patienceSeconds: 20 };
   const result = runFollow(options, { ...deps, createFeed }).catch(messageOf);
   await waitFor(() => lines.some((line) => line.startsWith("full pass 1 done")));
+  await source.ask("DEL", "k");
   listeners[0]?.onFailure(new OperatingError("SourceLost", "lost"));
-  expect(await result).toBe("lost");
-  expect(await follow(source, target, { stateFile }).result).toMatch(/has stopped because the source lost data/);
+  const refusal = /seems to have lost data.*would now delete: 1 key/;
+  expect(await result).toMatch(refusal);
+  expect(await follow(source, target, { stateFile }).result).toMatch(refusal);
 });
 
 async function openKeyspace() {

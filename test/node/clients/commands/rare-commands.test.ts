@@ -114,10 +114,10 @@ test("PIKA EXPIRING counts the keys with an expiry, and COMPACT keeps them", asy
   expect(await client.pipeline("PIKA EXPIRING", "COMPACT", "DBSIZE")).toEqual([2, "OK", 3]);
 });
 
-test("PIKA LOGS changes with a write", async () => {
+test.each(["PIKA LOGS", "PIKA HISTORY"])("%s changes with a write", async (command) => {
   const client = (await openNodes()).client(0);
-  const before = await client.call("PIKA LOGS");
-  expect(await client.pipeline("GET a", "PIKA LOGS")).toEqual([null, before]);
+  const before = await client.call(command);
+  expect(await client.pipeline("GET a", command)).toEqual([null, before]);
   await client.call("SET a 1");
-  expect(await client.call("PIKA LOGS")).not.toEqual(before);
+  expect(await client.call(command)).not.toEqual(before);
 });
