@@ -31,9 +31,11 @@ export async function answerRetire(question: Question, idOrName: string, request
       isCovered: judgeCover(state, { view, isPresent: copies.isAlive }),
       mayBeAlive,
     });
-    // Metadata that are in doubt cannot show that other nodes have this node's writes.
-    const doubt = result.ok && result.state !== state && node && session.doubt.explain(state);
-    if (!doubt || holdingsOf(state, node.id).length === 0) return result;
+    if (!result.ok || result.state === state || node === undefined) return result;
+    // Metadata that are in doubt cannot show that other nodes have this node's writes. A lost volume needs no such proof.
+    const mayHaveWrites = state.nodes.get(node.id)?.volume !== "missing" && holdingsOf(state, node.id).length > 0;
+    const doubt = mayHaveWrites ? session.doubt.explain(state) : undefined;
+    if (doubt === undefined) return result;
     return { ok: false, fault: { code: "HoldsReplicas", message: describeFinding(doubt) } };
   });
   if (damage !== undefined && node !== undefined) {

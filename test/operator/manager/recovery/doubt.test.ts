@@ -2,7 +2,7 @@
 
 import { expect, test } from "vitest";
 import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
-import { ASYNCHRONOUS } from "../../../support/managers/cluster-states.ts";
+import { ASYNCHRONOUS, registerRequest } from "../../../support/managers/cluster-states.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
 
 const COMMAND = "`pika failover demo-nodes-1 --to demo-nodes-1 --accept-data-loss`";
@@ -56,6 +56,15 @@ test("refuses a failover and a retirement that do not accept data loss, and name
   const late = { acceptsDataLoss: true, expectedEpoch: play.state.epoch - 1 };
   expect(await play.post("/v1/nodes/demo-nodes-0/failover", late)).toMatchObject({ error: { code: "EpochChanged" } });
   expect(grantOf(play)).toBe(0);
+});
+
+test("retires a member of an adopted cluster whose volume is confirmed as lost, which ends the doubt", async () => {
+  const play = await startInDoubt();
+  const spec = { nodes: 2, adminPasswordHashes: [] };
+  await play.session.putCluster({ owner: "next", generation: 2, adopt: play.state.clusterId, spec });
+  await play.session.register(registerRequest(9, { name: "demo-nodes-0" }));
+  const reply = await play.post("/v1/nodes/demo-nodes-0/retire", { isForced: true });
+  expect([reply, grantOf(play)]).toMatchObject([{ node: { state: "retired" } }, 600]);
 });
 
 test.each([0, 1])("a failover of node %d that accepts data loss ends the doubt", async (number) => {
