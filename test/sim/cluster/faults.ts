@@ -22,9 +22,12 @@ function separate(cluster: Cluster, [some, others]: [string[], string[]], durati
   }
 }
 
-/** Ignores the refusal of a flush whose writes stay unconfirmed, as at a leader that is cut off. Rethrows any other error. */
+/**
+ * Ignores the refusal of a flush whose writes stay unconfirmed, as at a leader that is cut off, or do not reach the log.
+ * Rethrows any other error.
+ */
 export function allowUncommitted(error: unknown): void {
-  if (!(error instanceof OperatingError && error.code === "NotCommitted")) throw error;
+  if (!(error instanceof OperatingError && ["NotCommitted", "LogRefused"].includes(error.code))) throw error;
 }
 
 function startAfter(cluster: Cluster, { host }: Machine, durationMs: number): void {

@@ -26,21 +26,25 @@ function blockThread(lengthMs: number): void {
  */
 function recordSyncs(ledger: string): void {
   const out = fs.openSync(ledger, "a");
+  /** The ends are kept by inode, because the log syncs in the background through a second descriptor. */
   const writtenEnds = new Map<number, number>();
+  const writtenInodes = new Map<number, number>();
+  const inodeOf = (fd: number) => writtenInodes.getOrInsertComputed(fd, () => fs.fstatSync(fd).ino);
   const measure = (fd: number) => {
     const { ino, size } = fs.fstatSync(fd);
-    return `${ino} ${Math.min(size, writtenEnds.get(fd) ?? size)}\n`;
+    return `${ino} ${Math.min(size, writtenEnds.get(ino) ?? size)}\n`;
   };
   Object.assign(fs, {
     writeSync(fd: number, ...rest: unknown[]) {
       const writtenBytes: number = Reflect.apply(writeSync, fs, [fd, ...rest]);
       const position = rest[3];
       if (typeof position === "number")
-        writtenEnds.set(fd, Math.max(writtenEnds.get(fd) ?? 0, position + writtenBytes));
+        writtenEnds.set(inodeOf(fd), Math.max(writtenEnds.get(inodeOf(fd)) ?? 0, position + writtenBytes));
       return writtenBytes;
     },
     closeSync(fd: number) {
-      writtenEnds.delete(fd);
+      if (writtenInodes.has(fd)) writtenEnds.delete(inodeOf(fd));
+      writtenInodes.delete(fd);
       closeSync(fd);
     },
     fdatasyncSync(fd: number) {
@@ -56,7 +60,7 @@ function recordSyncs(ledger: string): void {
     },
     ftruncateSync(fd: number, sizeBytes: number) {
       ftruncateSync(fd, sizeBytes);
-      writtenEnds.set(fd, sizeBytes);
+      writtenEnds.set(inodeOf(fd), sizeBytes);
       fs.writeSync(out, `cut ${measure(fd)}`);
     },
   });

@@ -7,10 +7,12 @@ import { beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { lookups } from "../../../../node/datatypes/record.ts";
 import { parseEventClasses } from "../../../../node/meta/event-classes.ts";
+import type { TableId } from "../../../../node/meta/ids.ts";
 import { hashLayout, slotOf } from "../../../../node/meta/slot.ts";
 import { ReplyWriter } from "../../../../node/resp/reply.ts";
 import type { LongRun, SlotExecutor } from "../../../../node/shard/executor.ts";
 import { SteppedReplay } from "../../../../node/shard/replay/stepped-replay.ts";
+import type { Leadership } from "../../../../node/shard/replica/leaderships.ts";
 import { testMemory } from "../../../support/limits/test-memory.ts";
 import { TestDataPlane, TestDisk } from "../../../support/storage/test-data-plane.ts";
 import { TABLE } from "../../../support/storage/test-log.ts";
@@ -366,12 +368,14 @@ describe("between the steps of a long command", () => {
     await fill(node, "A:set A:zset");
     const run = await beginLong(node, parse("ZUNIONSTORE A:new 2 A:set A:zset"));
     expect(await run.step()).toBe("more");
-    onTestFinished(() => {
-      lookups.expiredMs = 0;
-    });
+    const logTime = vi.fn(() => true);
+    const other = { table: 2 as TableId, leadership: { isOpen: true } as Leadership, isUsed: false };
+    const { leaderships } = node.plane.executors;
+    leaderships.noteUse({ ...other, lacksTime: () => true, logTime });
     lookups.expiredMs = 1234;
     await run.step();
-    expect(lookups.expiredMs).toBe(1234);
+    leaderships.logExpiries();
+    expect(logTime.mock.calls).toEqual([[1234]]);
     await run.finish();
   });
 
