@@ -18,6 +18,7 @@ import { interrupted, SMALL_REPLY_BYTES } from "../../../operator/redis/link.ts"
 import { ErrorReply } from "../../../operator/redis/reply-parser.ts";
 import { Server, unlessRefused } from "../../../operator/redis/server.ts";
 import { findMasters, parseInfoFields, readInfo, type ServerFacts } from "../../../operator/redis/survey.ts";
+import { readLogs } from "../../../operator/redis/table-logs.ts";
 import {
   findBreak,
   hasSameLeaders,
@@ -25,6 +26,7 @@ import {
   type MasterHistory,
   type SourceHistory,
   slotHistorySchema,
+  toSlotHistory,
 } from "./core/source-history.ts";
 
 export interface GuardDeps {
@@ -190,7 +192,9 @@ async function readTable(server: Server): Promise<SourceHistory> {
     readInfo(server, server.entry, "server"),
     unlessRefused(server.call(["PIKA", "HISTORY"], HISTORY_BYTES)),
   ]);
-  const slots = slotHistorySchema.array().safeParse(rows).data;
+  // A table of 0.8.0 has only PIKA LOGS.
+  const slots =
+    slotHistorySchema.array().safeParse(rows).data ?? (await readLogs(server, undefined))?.slots.map(toSlotHistory);
   if (slots === undefined) return { kind: "hidden" };
   slots.sort(([one], [other]) => one - other);
   return { kind: "table", tableId: info.get("table_id") ?? "", isDurable: info.has("table_durable"), slots };

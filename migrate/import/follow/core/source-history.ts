@@ -46,6 +46,13 @@ export const sourceHistorySchema = z.discriminatedUnion("kind", [
 export type SourceHistory = z.infer<typeof sourceHistorySchema>;
 type TableHistory = Extract<SourceHistory, { kind: "table" }>;
 
+const UNKNOWN_INDEX = Number.MAX_SAFE_INTEGER;
+
+/** Converts a row of PIKA LOGS, which has no origin. It proves that a leader is the same, and nothing about a new one. */
+export function toSlotHistory([slot, term, index]: readonly [number, number, number, ...number[]]): SlotHistory {
+  return [slot, term, term, index, term, UNKNOWN_INDEX];
+}
+
 export interface KnownHistory {
   readonly history: SourceHistory;
   /** Whether the import has copied nothing from beyond the history's positions. After a crash, it may have. */
@@ -108,8 +115,9 @@ function judgeSlot(former: SlotHistory, now: SlotHistory): "unchanged" | "kept" 
   const [, term, , index, originTerm, originIndex] = now;
   if (index < formerIndex || term < formerTerm) return "lost";
   // A node that was restored from a copy of its volume can lead in the same term again, from another origin.
+  const hasSameOrigin = formerOrigin[0] === originTerm && formerOrigin[1] === originIndex;
   if (term === formerTerm)
-    return formerOrigin[0] === originTerm && formerOrigin[1] === originIndex ? "unchanged" : "lost";
+    return hasSameOrigin || [formerOrigin[1], originIndex].includes(UNKNOWN_INDEX) ? "unchanged" : "lost";
   if (originIndex < formerIndex) return "lost";
   if (originTerm > formerTerm) return "unknown";
   return originTerm === formerTerm || originTerm === formerLastTerm ? "kept" : "lost";

@@ -269,7 +269,10 @@ describe("a table as the source", () => {
 
   test.each<[string, Rewrite]>([
     ["stops the import", (command) => command],
-    ["and hides its history stops the import", (command) => (command[1] === "HISTORY" ? ["PIKA", "UNKNOWN"] : command)],
+    [
+      "and has only PIKA LOGS stops the import",
+      (command) => (command[1] === "HISTORY" ? ["PIKA", "UNKNOWN"] : command),
+    ],
   ])("that loses writes in a failover %s", async (_, rewrite) => {
     const { nodes, source, target, running } = await startFollowed(rewrite);
     const { files } = nodes.node(1);
@@ -281,5 +284,12 @@ describe("a table as the source", () => {
     nodes.complaints.length = 0;
     failOver(nodes);
     expect([await running.result, await countKeys(target)]).toEqual([expect.stringMatching(/delete: 10 keys/), 110]);
+  });
+
+  test("that hides its history stops the import at any missed change", async () => {
+    const hide: Rewrite = (command) => (["HISTORY", "LOGS"].includes(`${command[1]}`) ? ["PIKA", "UNKNOWN"] : command);
+    const { source, target, running } = await startFollowed(hide);
+    await source.ask("FLUSHALL");
+    expect([await running.result, await countKeys(target)]).toEqual([expect.stringMatching(/delete: 100 keys/), 100]);
   });
 });

@@ -195,7 +195,13 @@ describe("while a write is unconfirmed", () => {
     await cluster.write(cluster.client(), "SET b 1\r\n");
     const free = ["GET a", "GET {b}1", "TTL {b}2", "MGET a {b}1", "MULTI; GET {b}1; EXEC", "WATCH a", "PING"];
     const held = ["GET b", "EXISTS b", "MGET a b", "MULTI; GET b; EXEC", "LCS {b}1 b", "TYPE b", "SET b 2 NX"];
-    const scans = ["DBSIZE", "KEYS *", "SCAN 0 COUNT 1000", "EVAL_RO return(redis.call('get','b')) 1 {b}1"];
+    const scans = [
+      "DBSIZE",
+      "PIKA HISTORY",
+      "KEYS *",
+      "SCAN 0 COUNT 1000",
+      "EVAL_RO return(redis.call('get','b')) 1 {b}1",
+    ];
     const answered = await listAnswered(cluster, [...free, ...held, ...scans]);
     expect(answered).toEqual(free);
   });
