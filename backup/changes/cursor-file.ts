@@ -1,6 +1,6 @@
 /** Reads and writes the file of `pika changes --cursor-file`. The file contains none of the table's keys or values. */
 
-import { readFileSync } from "node:fs";
+import { fstatSync, fsyncSync, readFileSync } from "node:fs";
 import { codeOf, messageOf, OperatingError } from "../../node/base/errors.ts";
 import { replaceFile } from "../../node/base/files/whole-file.ts";
 import { CURSOR_FORMAT, type Cursor, cursorSchema } from "./core/cursor.ts";
@@ -29,9 +29,18 @@ export function readCursorFile(path: string): Cursor | undefined {
 
 /**
  * Replaces the file atomically, so a crash leaves either the old or the new cursor.
+ * @param outputFd where the changes were printed. A file is synced first, or a power cut could keep the cursor and lose its lines.
  * @throws OperatingError `CursorFile`
  */
-export function writeCursorFile(path: string, cursor: Cursor): void {
+export function writeCursorFile(path: string, cursor: Cursor, outputFd?: number): void {
+  try {
+    if (outputFd !== undefined && fstatSync(outputFd).isFile()) fsyncSync(outputFd);
+  } catch (error) {
+    throw new OperatingError(
+      "CursorFile",
+      `the output cannot be synced, so the cursor was not saved: ${messageOf(error)}`,
+    );
+  }
   try {
     replaceFile(path, `${JSON.stringify(cursor)}\n`);
   } catch (error) {

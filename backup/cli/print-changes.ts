@@ -41,7 +41,7 @@ export interface ChangesDeps {
   readonly random: () => number;
   readonly signal: AbortSignal;
   readonly stdio: {
-    readonly stdout: { write(text: string, done: (error?: Error | null) => void): unknown };
+    readonly stdout: { readonly fd?: number; write(text: string, done: (error?: Error | null) => void): unknown };
     readonly stderr: { write(text: string): unknown };
   };
 }
@@ -193,7 +193,7 @@ class ChangePrinter {
   #save(cursor: Cursor): void {
     const { cursorFile } = this.#query;
     if (cursorFile === undefined || cursor === this.#saved) return;
-    writeCursorFile(cursorFile, cursor);
+    writeCursorFile(cursorFile, cursor, this.#deps.stdio.stdout.fd);
     this.#saved = cursor;
     this.#savedMs = this.#deps.clock.monotonicMs();
   }

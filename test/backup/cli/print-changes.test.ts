@@ -1,8 +1,9 @@
 /** `pika changes` on the log of a real node. */
 
-import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import fs, { closeSync, cpSync, existsSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { dirname, join } from "node:path";
-import { afterAll, beforeAll, expect, test } from "vitest";
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import { packDocument } from "../../../backup/archive/container.ts";
 import { printChanges } from "../../../backup/cli/print-changes.ts";
 import { type Clock, SystemClock } from "../../../node/base/clock.ts";
@@ -21,7 +22,7 @@ const clock: Clock = {
 let source: ArchivedNode;
 let cursorFile: string;
 
-function start(query: Partial<ChangesQuery> = {}, failure?: Error) {
+function start(query: Partial<ChangesQuery> = {}, failure?: Error, fd?: number) {
   const stop = new AbortController();
   const seen = { text: "", warnings: "" };
   const write = (text: string, done: (error?: Error) => void) => {
@@ -43,7 +44,7 @@ function start(query: Partial<ChangesQuery> = {}, failure?: Error) {
       clock,
       random: () => 0.5,
       signal: stop.signal,
-      stdio: { stdout: { write }, stderr: { write: (text) => (seen.warnings += text) } },
+      stdio: { stdout: { write, ...(fd && { fd }) }, stderr: { write: (text) => (seen.warnings += text) } },
     },
   );
   return { ended, seen, stop };
@@ -105,6 +106,25 @@ test("the saved cursor advances only past changes that were written to the outpu
   await write(["SET", "next", "v"]);
   expect((await run({ cursorFile, since: { timeMs: 0 } })).lines).toMatchObject([{ keys: ["next"] }]);
   expect((await run({ cursorFile })).lines).toEqual([]);
+});
+
+test("if the output is a file, it is synced before the cursor is saved", async () => {
+  const [path, ownCursor] = [join(source.directory, ".output"), join(source.directory, ".own-cursor")];
+  const fd = openSync(path, "w");
+  const { fsyncSync } = fs;
+  const hadCursor: boolean[] = [];
+  const spy = vi.spyOn(fs, "fsyncSync").mockImplementation((synced) => {
+    if (synced === fd) hadCursor.push(existsSync(ownCursor));
+    fsyncSync(synced);
+  });
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    spy.mockRestore();
+    syncBuiltinESMExports();
+    closeSync(fd);
+  });
+  await start({ cursorFile: ownCursor }, undefined, fd).ended;
+  expect([hadCursor[0], existsSync(ownCursor)]).toEqual([false, true]);
 });
 
 test("pika changes --follow continues after an outage of the object store", async () => {
