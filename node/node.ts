@@ -18,7 +18,6 @@ import { heapCollector } from "./base/process/heap-collector.ts";
 import { measurePlace, type Place } from "./base/process/place.ts";
 import { NodeFileSystem } from "./binlog/file-system.ts";
 import { Calls } from "./calls/calls.ts";
-import type { WaitFollowers, WaitQuestion } from "./calls/multi-slot/replica-waits.ts";
 import { drawFirstClientId } from "./clients/admin/client-list.ts";
 import { listPlaneParameters } from "./clients/admin/parameters.ts";
 import { ClientServer } from "./clients/client-server.ts";
@@ -35,17 +34,12 @@ import { awaitsRole, hashKeyOf, holdsOnlyReplica, levelOf } from "./member/known
 import { Member } from "./member/member.ts";
 import { describeSelf, nameOf } from "./member/node-description.ts";
 import { readTopologyFile } from "./member/topology-file.ts";
+import { waitAtLeader } from "./member/wait-at-leader.ts";
 import type { ClusterId, NodeId } from "./meta/ids.ts";
 import type { TopologySource } from "./meta/topology/source.ts";
 import type { Topology, TopologyNode } from "./meta/topology/topology.ts";
 import type { NodeOptions } from "./options/node-options.ts";
 import { Quotas } from "./quota/quotas.ts";
-import {
-  type FollowerProgressSource,
-  type WaitTarget,
-  waitForFollowers,
-} from "./replication/streams/follower-waits.ts";
-import { waitForSyncs } from "./replication/streams/sync-waits.ts";
 import { openWithReserve } from "./shard/disk/reserve.ts";
 import { bindKeyCount, checkKeyCountOptions } from "./standalone/key-count-option.ts";
 import {
@@ -70,8 +64,6 @@ import { TableSeries } from "./status/table-series.ts";
 import { isDamage } from "./storage/damage-watch.ts";
 import { NodeStorage } from "./storage/node-storage.ts";
 
-/** A standalone node has no followers. */
-const NO_FOLLOWERS: FollowerProgressSource = { countFollowersAt: () => 0, onProgress: () => () => {} };
 /** The minimum disk space that is reserved, so that a node with a full disk can still open its database, flush and compact. */
 const LEAST_RESERVE_BYTES = 64 * 1024 * 1024;
 /** The disk reserve, in memtables. It must cover the two memtables that opening the database writes. */
@@ -267,7 +259,8 @@ class PikaNode implements RunningNode {
       log: this.#log,
       executors: plane.executors,
       topology,
-      waitFollowers: (question) => this.#waitFollowers(plane, question),
+      waitFollowers: (question) =>
+        waitAtLeader(question, { plane, clock: this.#clock, source: this.#member?.peering?.followerProgress }),
       writeDelayMs: () => plane.writeDelayMs(),
       seed: randomBytes(4).readUInt32LE(),
       fatal: this.#fatal,
@@ -463,19 +456,6 @@ class PikaNode implements RunningNode {
       eventLoopDelays: present(this.#http, "the HTTP port of a node that serves").delays,
       isReady: () => this.#wait.isDone,
     });
-  }
-
-  #waitFollowers(plane: DataPlane, question: WaitQuestion): ReturnType<WaitFollowers> {
-    const { table, slots } = question;
-    const targets: WaitTarget[] = [];
-    for (const slot of slots ?? [...plane.executors.leading(table)].map((shard) => shard.slot)) {
-      targets.push({ table, slot, index: plane.replicas.find(table, slot)?.last.index ?? 0 });
-    }
-    const source = this.#member?.peering?.followerProgress ?? NO_FOLLOWERS;
-    const deps = { source, clock: this.#clock, replicas: plane.replicas };
-    return question.sync
-      ? waitForSyncs(targets, { ...question, ...question.sync }, deps)
-      : waitForFollowers(targets, question, deps);
   }
 
   async #startHttp(node: NodeId): Promise<void> {

@@ -28,6 +28,8 @@ export const TRANSITIONS = [
   { name: "minimumLevel", introducedIn: "0.9.0" },
   // A replica on a restored volume tells a candidate so. 0.8.0 cannot decode that standing, and gets `suspect`.
   { name: "restoredStanding", introducedIn: "0.9.0" },
+  /** A leader can ask a follower to sync its log at once. 0.8.0 does not know that message, and syncs by its own policy. */
+  { name: "fsyncAsk", introducedIn: "0.9.0" },
 ] as const;
 
 export type Transition = (typeof TRANSITIONS)[number]["name"];

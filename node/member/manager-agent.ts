@@ -74,6 +74,8 @@ export interface NodeReport {
   isRestored?(): boolean;
   /** Returns the evidence that followers can take over without loss: peers' stop records, and the local followers that are intact. */
   completeReplicas?(): Pick<HeartbeatRequest, "stopRecords" | "intactReplicas">;
+  /** Starts the log syncs that a move or a change of mode waits for, and returns the replicas that need them. */
+  startAwaitedSyncs?(): Pick<HeartbeatRequest, "unsyncedReplicas">;
   /** Measures the replicas' replay backlogs. */
   backlogs?(): Pick<HeartbeatRequest, "backlogs">;
   warmings?(): HeartbeatRequest["warmings"];
@@ -298,6 +300,7 @@ export class ManagerAgent implements Service, TopologySource {
       ...report.moves?.(isFull),
       ...report.blockedReplicas?.(),
       ...report.completeReplicas?.(),
+      ...report.startAwaitedSyncs?.(),
       ...report.backlogs?.(),
       warmings: report.warmings?.(),
       peers: [...report.peers()],

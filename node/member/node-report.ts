@@ -128,7 +128,8 @@ export class NodeReporter implements NodeReport {
     const { state, isInSync, keepsUp, leader, wholeMs, unledSinceMs } = status;
     if (status.isTorn && state !== "copying") return REPLICA_CATCHING_UP;
     if (isInSync || keepsUp) {
-      return status.isLearner && status.lagEntries > LEARNER_LAG_ENTRIES ? REPLICA_CATCHING_UP : REPLICA_IN_SYNC;
+      const isLearning = status.isCopyUnsynced || (status.isLearner && status.lagEntries > LEARNER_LAG_ENTRIES);
+      return isLearning ? REPLICA_CATCHING_UP : REPLICA_IN_SYNC;
     }
     if (state === "copying") return REPLICA_COPYING;
     const askedMs = this.#sources.peering()?.replication.grants.askedMs(leader) ?? Number.POSITIVE_INFINITY;
@@ -160,6 +161,11 @@ export class NodeReporter implements NodeReport {
     const stopRecords = replication?.cleanStop.listRecords() ?? [];
     const intactReplicas = replication?.intact.list() ?? [];
     return { ...(stopRecords.length > 0 && { stopRecords }), ...(intactReplicas.length > 0 && { intactReplicas }) };
+  }
+
+  startAwaitedSyncs(): Pick<HeartbeatRequest, "unsyncedReplicas"> {
+    const unsyncedReplicas = this.#sources.peering()?.replication.startAwaitedSyncs() ?? [];
+    return unsyncedReplicas.length > 0 ? { unsyncedReplicas } : {};
   }
 
   backlogs(): Pick<HeartbeatRequest, "backlogs"> {

@@ -17,6 +17,8 @@ export interface Channel {
   /** The node at the other side; known once it is open. */
   readonly peer: NodeId | undefined;
   readonly isOpen: boolean;
+  /** The version of the peer protocol that the two sides have agreed on. If absent, it is the newest. */
+  readonly version?: number;
   /** Whether the link has room for more bulk data. The listener's `onDrain` is called when there is room again. */
   readonly hasBulkRoom: boolean;
   /** Whether nothing large waits on the link, and one more part would be written at once. If absent, `hasBulkRoom` applies. */

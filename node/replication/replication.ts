@@ -34,6 +34,7 @@ import { LeaseRenewer, type LeaseRenewerDeps } from "./leadership/lease-renewer.
 import { PositionClient } from "./leadership/position-client.ts";
 import { PositionServer } from "./leadership/position-server.ts";
 import type { ManagerPort } from "./manager-port.ts";
+import { startAwaitedSyncs } from "./replicas/awaited-syncs.ts";
 import { Histories } from "./replicas/histories.ts";
 import { IntactReplicas } from "./replicas/intact-replicas.ts";
 import { RemovedReplicas } from "./replicas/removed-replicas.ts";
@@ -275,6 +276,14 @@ export class Replication {
       ...suspects.list().filter((replica) => !known.has(replica)),
       ...consensus.listAbstaining(),
     ];
+  }
+
+  /** See replicas/awaited-syncs.ts. */
+  startAwaitedSyncs(): [ReplicaId, number][] {
+    const { source, host, manager } = this.#deps;
+    const topology = source.current();
+    const onModeSynced = () => manager.heartbeatNow();
+    return topology ? startAwaitedSyncs(host.all(), { topology, syncLeaders: this.syncLeaders, onModeSynced }) : [];
   }
 
   /** Returns how long the table's turns have waited for their commit on this node, in the table's present mode. */

@@ -30,6 +30,7 @@ import {
   binlogSyncProbeAskCodec,
   binlogSyncProbeCodec,
   binlogSyncRefusedCodec,
+  fsyncAskCodec,
 } from "./replication/binlog-sync.ts";
 import {
   commitsCodec,
@@ -101,6 +102,7 @@ export const MESSAGES = {
   popOffer: { type: 0x1c, sentBy: "acceptor", codec: emptyCodec },
   popAnswer: { type: 0x1d, sentBy: "dialer", codec: popAnswerCodec },
   cancelReads: { type: 0x1e, sentBy: "dialer", codec: cancelReadsCodec },
+  fsyncAsk: { type: 0x1f, sentBy: "acceptor", codec: fsyncAskCodec },
   binlogSyncOpen: { type: 0x20, sentBy: "dialer", codec: binlogSyncOpenCodec },
   binlogSync: { type: 0x21, sentBy: "acceptor", codec: binlogSyncCodec },
   binlogSyncAck: { type: 0x22, sentBy: "dialer", codec: binlogSyncAckCodec },

@@ -123,6 +123,7 @@ export class HeartbeatBook {
       suspectReplicas: request.suspectReplicas && new Set(request.suspectReplicas),
       restoreWaits: request.restoreWaits && new Map(request.restoreWaits),
       intactReplicas: request.intactReplicas && new Set(request.intactReplicas),
+      unsyncedReplicas: request.unsyncedReplicas && new Map(request.unsyncedReplicas),
       stopRecords:
         request.stopRecords &&
         new Map(

@@ -282,6 +282,14 @@ export const heartbeatRequestSchema = z.object({
    * An intact follower still has every entry that it acknowledged for `minInSyncReplicas`.
    */
   intactReplicas: z.array(replicaIdSchema).max(MAX_POSITIONS).optional(),
+  /**
+   * `[replica id, the index up to which its log is synced]` of the replicas whose sync a move or a change of mode waits for
+   * (node/replication/replicas/awaited-syncs.ts). Absent if there are none, and from a node of 0.8.0.
+   */
+  unsyncedReplicas: z
+    .array(z.tuple([replicaIdSchema, countSchema]))
+    .max(MAX_POSITIONS)
+    .optional(),
   /** The replicas that have a replay backlog. Absent if there are none. */
   backlogs: z.array(replayBacklogSchema).max(MAX_POSITIONS).optional(),
   /** Replicas that cannot lead, because the term that a manager gave them is already in use. */

@@ -287,6 +287,8 @@ export class LedGroup implements Leadership {
 
   readonly #hasMajority = (slot: number, index: number): boolean => {
     let count = this.#logOf(slot).durableIndex >= index ? 1 : 0;
+    // The table's next mode relies on the leader's disk alone.
+    if (count === 0 && this.#electorate.mark === "leaving") return false;
     for (const voter of this.#others) if ((this.#followerOf(voter, slot)?.track.durableIndex ?? 0) >= index) count++;
     return count >= this.#electorate.majority;
   };

@@ -69,6 +69,11 @@ export class SyncLeaders {
     return led === undefined || !led.hasUnconfirmed || led.confirmedIndex >= index;
   }
 
+  /** Whether this node leads the slot, and has synced the log that it had when its term began. */
+  hasSyncedInheritance({ table, slot }: Pick<ReplicaLog, "table" | "slot">): boolean {
+    return this.#led.get(slotKey(table, slot))?.slot.isInheritanceSynced === true;
+  }
+
   /** Calls `changed` after turns were confirmed. Returns a function that unsubscribes. */
   onConfirmed(changed: () => void): () => void {
     this.#listeners.add(changed);

@@ -84,7 +84,7 @@ export interface FollowerStreamHost {
   readonly totals: CopyTotals;
   readonly gate: GroupGate;
   readonly isLearner: (log: ReplicaLog) => boolean;
-  /** Called when a local learner has caught up with its leader. */
+  /** Called when a local learner has caught up with its leader, and has synced its log. */
   readonly onLearned: () => void;
   /** Records that the replica has all the entries that its leader had at `atMs`. Called when a stream ends. */
   noteWhole(log: ReplicaLog, atMs: number): void;
@@ -138,6 +138,10 @@ export class FollowerStream {
   /** The commit index that the leader of a consistent table has reported. */
   #commitIndex = 0;
   #isSyncing = false;
+  /** The index up to which the leader has asked for a sync on the current stream. */
+  #fsyncIndex = 0;
+  /** Whether the entries with which a learner has caught up on the current stream are on its disk. */
+  #isCopySynced = false;
   #timer: Timer | undefined;
   #isStopped = false;
   /** Work on the log that must end before the stream is opened again. */
@@ -191,6 +195,11 @@ export class FollowerStream {
 
   get isLearner(): boolean {
     return !this.isFetch && this.#host.isLearner(this.log);
+  }
+
+  /** Whether this is a learner that has not yet synced the log with which it caught up. It must not count as a copy yet. */
+  get isCopyUnsynced(): boolean {
+    return !this.#isCopySynced && this.isLearner;
   }
 
   /** Entries that the leader is known to have and this replica has not applied. */
@@ -265,20 +274,28 @@ export class FollowerStream {
     if (this.#state === "streaming") this.log.commit(Math.min(index, this.acknowledged.appendedIndex));
   }
 
-  /**
-   * Syncs the log and then acknowledges it, in a consistent table. It ignores the fsync policy,
-   * because only synced entries count towards a commit.
-   */
+  onFsyncAsk(index: number): void {
+    this.#fsyncIndex = index;
+    if (this.#state === "streaming") this.#acknowledge();
+  }
+
+  /** Whether the leader waits for a sync. In a consistent table it always does, because only synced entries count towards a commit. */
+  get #owesSync(): boolean {
+    const { log } = this;
+    if (log.isConsistent) return log.durableIndex < this.acknowledged.appendedIndex;
+    return this.#fsyncIndex > 0 && log.durableIndex < this.#fsyncIndex && this.#fsyncIndex <= log.last.index;
+  }
+
+  /** Syncs the log, whatever the fsync policy, and then acknowledges it. */
   #confirm(): void {
-    this.onCommit(this.#commitIndex);
+    if (this.log.isConsistent) this.onCommit(this.#commitIndex);
     if (this.#isSyncing) return;
     this.#isSyncing = true;
     const acknowledge = (): void => {
       this.#isSyncing = false;
       if (this.#state !== "streaming" || this.#channel === undefined) return;
       this.#host.acknowledge(this, this.#channel);
-      const { durableIndex, appendedIndex } = this.acknowledged;
-      if (durableIndex < appendedIndex) this.#confirm();
+      if (this.#owesSync) this.#confirm();
     };
     // The rejection can be ignored here, because a failed sync stops the node anyway.
     this.log.whenDurable().then(acknowledge, () => undefined);
@@ -319,12 +336,16 @@ export class FollowerStream {
     this.#host.gate.noteCaughtUp(this);
     this.#isBehindCopy = false;
     this.copy.failure = undefined;
-    if (!this.isLearner) return;
-    // Sync now, because the manager will soon drop the replica that this learner replaces,
-    // which may have had these entries on disk.
+    this.#isCopySynced = !this.isLearner;
+    if (this.#isCopySynced) return;
+    const { leaderEnd } = this;
+    const noteSynced = (): void => {
+      if (this.leaderEnd !== leaderEnd) return;
+      this.#isCopySynced = true;
+      this.#host.onLearned();
+    };
     // The rejection can be ignored, because a failed sync stops the node anyway.
-    this.log.whenDurable().catch(() => undefined);
-    this.#host.onLearned();
+    this.log.whenDurable().then(noteSynced, () => undefined);
   }
 
   /** Prepares the last entry in steps, and then appends all entries. A large entry is always the last of its message. */
@@ -495,6 +516,8 @@ export class FollowerStream {
     this.#bounds = UNPROBED;
     this.leaderEnd = new LeaderEnd(this.#host.answerOn(channel), this.#host.clock.monotonicMs());
     this.#hasCaughtUp = false;
+    this.#isCopySynced = false;
+    this.#fsyncIndex = 0;
     this.id = this.#host.register(this, channel);
     this.#host.gate.noteOpened(this);
     const { table, slot, replica, last } = this.log;
@@ -594,7 +617,8 @@ export class FollowerStream {
   }
 
   #acknowledge(): void {
-    if (this.log.isConsistent) this.#confirm();
-    else if (this.#channel !== undefined) this.#host.acknowledge(this, this.#channel);
+    const { isConsistent } = this.log;
+    if (isConsistent || this.#owesSync) this.#confirm();
+    if (!isConsistent && this.#channel !== undefined) this.#host.acknowledge(this, this.#channel);
   }
 }

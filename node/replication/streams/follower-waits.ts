@@ -28,6 +28,8 @@ export interface WaitOptions {
 export interface FollowerProgressSource {
   /** Returns how many of the slot's followers have the entry at `target.index`, or undefined if this node does not lead the slot. */
   countFollowersAt(target: WaitTarget): number | undefined;
+  /** Asks the slot's streaming followers to sync their logs up to `target.index` at once. Absent if there are never any. */
+  askFsyncs?(target: WaitTarget): void;
   /** Calls `changed` whenever a result of `countFollowersAt` may have changed. Returns a function that unsubscribes. */
   onProgress(changed: () => void): () => void;
 }

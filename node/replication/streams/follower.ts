@@ -13,7 +13,13 @@ import type { CopyReport } from "../../meta/api/moves-api.ts";
 import type { NodeId, ReplicaId, TableId } from "../../meta/ids.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import { type BehindStream, STREAM_ENDED } from "../../wire/heartbeat.ts";
-import type { BinlogSync, BinlogSyncProbe, BinlogSyncRefused, StreamAck } from "../../wire/replication/binlog-sync.ts";
+import type {
+  BinlogSync,
+  BinlogSyncProbe,
+  BinlogSyncRefused,
+  FsyncAsk,
+  StreamAck,
+} from "../../wire/replication/binlog-sync.ts";
 import type { Commits } from "../../wire/replication/consensus.ts";
 import type {
   SnapshotAbort,
@@ -66,6 +72,8 @@ export interface FollowingStatus {
   /** Whether the replica is streaming, and lags behind its leader by at most `KEEP_UP_MS` (follower-stream.ts). */
   readonly keepsUp: boolean;
   readonly isLearner: boolean;
+  /** Whether the replica is a learner that has not yet synced the log with which it caught up. */
+  readonly isCopyUnsynced: boolean;
   /** Whether the replica may lack its part of a transaction that another local slot has (group-gate.ts). */
   readonly isTorn: boolean;
   /** Entries that the leader is known to have and this replica has not applied. */
@@ -158,6 +166,7 @@ export class ReplicationFollower {
     commits: (channel: Channel, _id: number, { streams }: Commits): void => {
       for (const { stream, index } of streams) this.#stream(channel, stream)?.onCommit(index);
     },
+    fsyncAsk: (channel: Channel, id: number, { index }: FsyncAsk): void => this.#stream(channel, id)?.onFsyncAsk(index),
     binlogSyncProbe: (channel: Channel, id: number, message: BinlogSyncProbe): void =>
       this.#stream(channel, id)?.onProbe(message),
     binlogSyncRefused: (channel: Channel, id: number, message: BinlogSyncRefused): void =>
@@ -287,11 +296,12 @@ export class ReplicationFollower {
    */
   isCurrent(log: ReplicaLog): boolean {
     const stream = this.streamOf(log.table, log.slot);
-    return stream?.log === log && stream.isInSync && stream.lagEntries === 0 && !this.gate.isTorn(log);
+    if (stream?.log !== log || stream.isCopyUnsynced) return false;
+    return stream.isInSync && stream.lagEntries === 0 && !this.gate.isTorn(log);
   }
 
   #describe(stream: FollowerStream, leader: NodeId): FollowingStatus {
-    const { log, state, isInSync, keepsUp, isLearner, lagEntries, unledSinceMs } = stream;
+    const { log, state, isInSync, keepsUp, isLearner, isCopyUnsynced, lagEntries, unledSinceMs } = stream;
     return {
       table: log.table,
       slot: log.slot,
@@ -301,6 +311,7 @@ export class ReplicationFollower {
       isInSync,
       keepsUp,
       isLearner,
+      isCopyUnsynced,
       isTorn: this.gate.isTorn(log),
       lagEntries,
       wholeMs: Math.max(stream.wholeMs, this.#wholeMs.get(log) ?? Number.NEGATIVE_INFINITY),

@@ -7,6 +7,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import { codeOf } from "../../base/errors.ts";
+import { hasTransition, THIS_RELEASE } from "../../base/transitions.ts";
 import { loadEntries } from "../../shard/replica/load-entries.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type {
@@ -71,6 +72,8 @@ export class LeaderStream {
   #windowBytes = 0;
   #canResume = false;
   #openedAtIndex = 0;
+  /** The highest index that the follower has been asked to sync. */
+  #fsyncIndex = 0;
   #sender: SnapshotSender | undefined;
   #pauseTimer: Timer | undefined;
   #isClosed = false;
@@ -266,6 +269,15 @@ export class LeaderStream {
     onProgress();
     this.pump();
     return true;
+  }
+
+  /** Asks the follower to sync its log up to `index` at once, whatever its fsync policy. A repeated request sends nothing. */
+  askFsync(index: number): void {
+    const { id, track } = this.#options;
+    if (track.mode !== "streaming" || index <= Math.max(track.durableIndex, this.#fsyncIndex)) return;
+    const { version: peerProtocol = THIS_RELEASE.peerProtocol } = this.channel;
+    this.#fsyncIndex = index;
+    if (hasTransition({ peerProtocol }, "fsyncAsk")) this.channel.send("fsyncAsk", id, { index });
   }
 
   probeAsked(ask: BinlogSyncProbeAsk): void {

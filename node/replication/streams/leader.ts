@@ -255,6 +255,10 @@ export class ReplicationLeader implements FollowerProgressSource {
     return count;
   }
 
+  askFsyncs(target: WaitTarget): void {
+    for (const { stream } of this.followersOf(target)?.values() ?? []) stream?.askFsync(target.index);
+  }
+
   onProgress(changed: () => void): () => void {
     this.#progressListeners.add(changed);
     return () => this.#progressListeners.delete(changed);

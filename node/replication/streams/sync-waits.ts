@@ -1,6 +1,6 @@
 /**
  * WAITAOF on one leader. It counts the replicas that have synced each log up to its end at the start of the wait. The leader
- * syncs at once if the command asks for a local sync. Followers sync by their own policy, and report it within a second.
+ * syncs at once if the command asks for a local sync, and so do the followers if it asks for any of theirs.
  * Invariant: a wait ends when its counts are reached, it times out, its signal aborts,
  * or this node stops leading one of its slots.
  */
@@ -36,6 +36,8 @@ export async function waitForSyncs(
     return [findUnsynced() === undefined ? 1 : 0, Math.min(...(counts as number[]))] as const;
   };
   const isOver = () => {
+    // Ask on each check, because a follower may have opened a new stream.
+    if (options.count > 0) for (const target of targets) source.askFsyncs?.(target);
     const counts = count();
     return counts === undefined || (counts[0] >= options.leaderCount && counts[1] >= options.count);
   };

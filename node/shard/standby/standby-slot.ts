@@ -107,6 +107,7 @@ export interface StandbySlot {
   /**
    * Waits for at most `timeoutMs` until the followers have the leader's current log. Returns how many followers are still behind.
    * Learners, and followers whose node has no link to the leader, are not counted.
+   * In a sealed slot, the leader syncs its log first, and a follower is behind until it has synced too.
    */
   confirm(timeoutMs: number): Promise<{ readonly behindCount: number }>;
 }

@@ -73,6 +73,10 @@ export type BinlogSyncProbe = ValueOf<typeof binlogSyncProbeCodec>;
 export const binlogSyncProbeAskCodec = record({ firstIndex: U64, lastIndex: U64 });
 export type BinlogSyncProbeAsk = ValueOf<typeof binlogSyncProbeAskCodec>;
 
+/** A leader's request that the follower sync its log as soon as that reaches `index`, and acknowledge the sync. */
+export const fsyncAskCodec = record({ index: U64 });
+export type FsyncAsk = ValueOf<typeof fsyncAskCodec>;
+
 export interface StreamAck {
   readonly stream: number;
   readonly appendedIndex: number;

@@ -17,6 +17,7 @@ import { type ClusterState, isRetired } from "../core/cluster-state.ts";
 import { isOutsideSet, usesSet } from "../core/set-standing.ts";
 import { leaderNodeOf, type PlacedSlot } from "../core/slot-changes.ts";
 import { isInSyncNow, isLed } from "../core/status.ts";
+import { isUnsynced } from "../core/synced-logs.ts";
 import { isAllowed } from "../core/table-nodes.ts";
 import { changeGroups, type Group, nodeOf, type SlotChange } from "../core/together.ts";
 import type { FailoverView } from "../failover/core/failover.ts";
@@ -38,7 +39,7 @@ export interface RunningMovesDeps {
 
 /** How long a move waits for a node that is down, or for any progress. */
 const MAX_WAIT_MS = 5 * 60 * 1000;
-/** The minimum delay before the old replica is removed. It lets the new replica sync its log under `fsync: everysec`. */
+/** The minimum delay before the old replica is removed. It gives a new replica on 0.8.0, which reports no syncs, time for one. */
 const LINGER_MS = 1200;
 /** A removal is reported as blocked once it has waited this long for replicas to catch up. */
 const OVERDUE_MS = 60_000;
@@ -64,7 +65,7 @@ interface Departure {
   /** The epoch in which the move was first seen in its `removing` stage. */
   epoch?: number;
   /**
-   * The log index that the remaining replicas must reach before the old replica is removed.
+   * The log index that the remaining replicas must have synced before the old replica is removed.
    * It is the leader's index after the leader has stored the topology of `epoch`, and so knows of the removal.
    * Later writes do not rely on acknowledgements from the old replica.
    */
@@ -254,7 +255,7 @@ export class RunningMoves {
   }
 
   #mayRemove(state: ClusterState, { table, slot }: PlacedSlot, view: FailoverView): boolean {
-    const { term, index, sinceMs = view.nowMs } = this.#departures.get(slot.move?.from) ?? {};
+    const { term, epoch = 0, index, sinceMs = view.nowMs } = this.#departures.get(slot.move?.from) ?? {};
     if (index === undefined || term !== slot.term || view.nowMs - sinceMs < LINGER_MS || !isLed(slot, view))
       return false;
     // Only the leader can tell when a drop from the in-sync set is safe, so wait until it has asked for the old replica's drop.
@@ -264,11 +265,14 @@ export class RunningMoves {
     // A leader whose log has only the initial entry first reports index 1, and then index 0 once it serves.
     const hasIndex = ({ id }: Replica) =>
       id === slot.replicas[slot.leader]?.id || (view.positionOf(id)?.index ?? 0) >= index;
+    const hasSynced = (replica: Replica) =>
+      (view.reportOf(replica.node)?.keptEpoch ?? 0) >= epoch && !isUnsynced(replica, index, view);
     // Do not count a replica whose node is unreachable or has its lease revoked.
     // The node may have died since it last reported being in sync.
     const hasAll = (replica: Replica) =>
       hasCaughtUp(slot, replica, view) &&
       hasIndex(replica) &&
+      hasSynced(replica) &&
       !view.isAbsent(replica.node) &&
       !isBarred(state.settings.leases, replica.node);
     const whole = slot.replicas

@@ -6,11 +6,12 @@
 import { present } from "../../../node/base/assert.ts";
 import type { Clock } from "../../../node/base/clock.ts";
 import { SystemClock } from "../../../node/base/clock.ts";
-import type { Logger } from "../../../node/base/log.ts";
+import { type Logger, silentLogger } from "../../../node/base/log.ts";
 import type { Calls } from "../../../node/calls/calls.ts";
 import { ClientServer, type ClientServerOptions } from "../../../node/clients/client-server.ts";
 import type { DataPlane, DataPlaneOptions } from "../../../node/data-plane.ts";
 import { Peering } from "../../../node/member/peering.ts";
+import { waitAtLeader } from "../../../node/member/wait-at-leader.ts";
 import { type ReplicaId, type TableId, tableId } from "../../../node/meta/ids.ts";
 import { MAX_FEATURE_LEVEL } from "../../../node/meta/protocol-version.ts";
 import { firstKeysOf } from "../../../node/meta/tables/split-keys.ts";
@@ -84,6 +85,7 @@ export class LiveNode {
   readonly server: ClientServer;
   readonly #peering: Peering | undefined;
   readonly #log: Logger;
+  readonly #identity: DataPlaneOptions["identity"];
   readonly #clients: RespClient[] = [];
   readonly #copies: DataPlane[] = [];
 
@@ -102,6 +104,13 @@ export class LiveNode {
       log,
       fatal,
       executors: plane.executors,
+      // A standalone node does not wait for followers, so that random commands cannot block a test for ever.
+      waitFollowers: (question) =>
+        waitAtLeader(membership ? question : { ...question, count: 0 }, {
+          plane,
+          clock,
+          source: this.#peering?.followerProgress,
+        }),
       ...(membership ? { topology: routes } : { topology: source, writeDelayMs: () => plane.writeDelayMs() }),
     });
     const peering =
@@ -157,6 +166,7 @@ export class LiveNode {
     this.source = source;
     this.#peering = peering;
     this.#log = log;
+    this.#identity = identity;
   }
 
   /** Starts a standalone node. */
@@ -233,6 +243,23 @@ export class LiveNode {
       replayed.push(await target.digest());
     }
     return { live, replayed };
+  }
+
+  /** Returns the total of the keys and of the log entries that the node would have after losing all unsynced data now. */
+  async countAfterPowerCut(): Promise<{ readonly keyCount: number; readonly entryCount: number }> {
+    const disk = new TestDisk({ store: this.store.copySynced(), files: this.files });
+    for (const file of disk.files.files.values()) file.sizeBytes = file.synced.length;
+    await disk.losePower(0);
+    const copy = createDataPlane(
+      disk,
+      { identity: this.#identity },
+      { clock: new SystemClock(), logger: silentLogger, fatal: this.fatal },
+    );
+    this.#copies.push(copy);
+    await copy.start();
+    const replicas = [...copy.replicas.all()];
+    const keyCount = replicas.reduce((sum, { shard }) => sum + shard.recordCount, 0);
+    return { keyCount, entryCount: replicas.reduce((sum, { last }) => sum + last.index, 0) };
   }
 
   async stop(): Promise<void> {

@@ -22,7 +22,7 @@ import { RespClient } from "../clients/resp-client.ts";
 import { type HarnessLinkOptions, HarnessLinks } from "./harness-links.ts";
 import { MapExecutors } from "./map-executors.ts";
 import { ScriptedTopology, topologyWith } from "./scripted-topology.ts";
-import { createCalls } from "./test-calls.ts";
+import { createCalls, waitForNobody } from "./test-calls.ts";
 
 export interface HarnessTable {
   readonly name: string;
@@ -189,7 +189,7 @@ export class Harness {
       });
     }
     const { clock = new SystemClock(), log = silentLogger, writeDelayMs = () => 0 } = this.#options;
-    const waitFollowers = this.#options.waitFollowers?.(index) ?? (() => Promise.resolve(0));
+    const waitFollowers = this.#options.waitFollowers?.(index) ?? waitForNobody;
     const calls = createCalls({
       self: id,
       clock,

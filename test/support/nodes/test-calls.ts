@@ -14,6 +14,9 @@ import { KeyChanges } from "../../../node/shard/changes/key-changes.ts";
 import { testMemory } from "../limits/test-memory.ts";
 import { nodeIdOf } from "../topology-arbitrary.ts";
 
+/** Answers WAIT and WAITAOF at once, as a node without followers whose log is synced. */
+export const waitForNobody: CallsDeps["waitFollowers"] = ({ sync }) => Promise.resolve(sync ? [1, 0] : 0);
+
 /** Creates a `Calls`. With the default dependencies, it has no slots and no topology, so it refuses every call from a peer. */
 export function createCalls(deps: Partial<CallsDeps> = {}): Calls {
   return new Calls({
@@ -33,7 +36,7 @@ export function createCalls(deps: Partial<CallsDeps> = {}): Calls {
       onServing: () => () => {},
     },
     topology: { isConfirmed: false, current: () => undefined, onChange: () => () => {} },
-    waitFollowers: () => Promise.resolve(0),
+    waitFollowers: waitForNobody,
     writeDelayMs: () => 0,
     seed: 1,
     fatal: (error) => {

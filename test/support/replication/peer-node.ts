@@ -31,6 +31,7 @@ export const IGNORED_BY_DIALER = {
   leading: ignore,
   streamGrantAsk: ignore,
   commits: ignore,
+  fsyncAsk: ignore,
   logMark: ignore,
   logLost: ignore,
   positionsAnswer: ignore,

@@ -172,6 +172,14 @@ export class MemoryStore implements Store {
     return copy;
   }
 
+  /** Returns a closed store with only the synced data. */
+  copySynced(): MemoryStore {
+    const copy = new MemoryStore();
+    copy.#data = new Map(this.#synced);
+    copy.#synced = new Map(this.#synced);
+    return copy;
+  }
+
   /** The number of batches that a power failure could lose. */
   get unsyncedBatchCount(): number {
     return this.#unsynced.length;

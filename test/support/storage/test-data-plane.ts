@@ -36,7 +36,7 @@ export class TestDisk {
   #files: MemoryFileSystem;
 
   /** @param original the disk whose contents this one starts with. */
-  constructor(original?: TestDisk) {
+  constructor(original?: Pick<TestDisk, "store" | "files">) {
     this.store = original?.store.copy() ?? new MemoryStore();
     this.#files = original?.files.takeOver() ?? new MemoryFileSystem();
   }

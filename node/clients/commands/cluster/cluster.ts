@@ -203,9 +203,17 @@ function info(session: Session, _argv: Argv, reply: ReplyWriter): void {
     total_cluster_links_buffer_limit_exceeded: 0,
     // CLUSTER SLOTS hides the followers that lead other slots. An import needs their number for WAIT.
     pika_followers: members.length === 0 ? 0 : Math.min(...members.map(({ followers }) => followers.length)),
+    pika_durable_writes: Number(hasDurableWrites(session)),
   };
   const text = Object.entries(fields).map(([name, value]) => `${name}:${value}\r\n`);
   reply.verbatim("txt", text.join(""));
+}
+
+/** Whether the table's mode in effect is synchronous or consistent. A table that is only becoming so may have unsynced writes. */
+function hasDurableWrites({ cluster, access }: Session): boolean {
+  const { tables, assignments } = cluster.current();
+  const { id } = access.table;
+  return tables.get(id)?.synchrony === "on" || (assignments.get(id)?.[0]?.consensus ?? "joining") !== "joining";
 }
 
 /** CLUSTER COUNTKEYSINSLOT slot. Counts only keys that this node leads. */

@@ -26,6 +26,7 @@ import {
 import { aimedReplicas, highestTerm } from "../../core/plan.ts";
 import { leaderNodeOf } from "../../core/slot-changes.ts";
 import { isLed } from "../../core/status.ts";
+import { hasUnsyncedLeader } from "../../core/synced-logs.ts";
 import { areTogether } from "../../core/together.ts";
 import type { FailoverView } from "../../failover/core/failover.ts";
 import { markReplicas } from "../../in-sync/core/set-marks.ts";
@@ -90,7 +91,8 @@ function step(state: ClusterState, record: TableRecord, context: ModeContext): S
   }
   if (consistency === "Consistent" || !slots.every((slot) => isUnchallenged(slot, observed)))
     return marked(slots, "on");
-  if (isMarkKept) return leave(state, record);
+  // A majority may have committed writes without the leader, which is the only replica that the next mode relies on.
+  if (isMarkKept && !slots.some((slot) => hasUnsyncedLeader(slot, view))) return leave(state, record);
   return view.nowMs - markMs < LEAVING_LIMIT_MS ? undefined : marked(slots, "on");
 }
 

@@ -50,6 +50,8 @@ export interface NodeReport {
    * Each still has every write for which it counted towards `minInSyncReplicas`.
    */
   readonly intactReplicas?: ReadonlySet<ReplicaId> | undefined;
+  /** The replicas whose sync a move or a change of mode waits for, with the index up to which each is synced. */
+  readonly unsyncedReplicas?: ReadonlyMap<ReplicaId, number> | undefined;
   /** The stop records that the node holds, keyed by the peer that has stopped. See HeartbeatRequest. */
   readonly stopRecords?:
     | ReadonlyMap<NodeId, { readonly startId: string; readonly replicas: ReadonlySet<ReplicaId> }>

@@ -18,6 +18,7 @@ import { isCurrent } from "../../consensus/core/majorities.ts";
 import { type ClusterState, comingEpoch, isRetired, type TableRecord, unfitnessOf } from "../../core/cluster-state.ts";
 import { leaderNodeOf, type PlacedSlot } from "../../core/slot-changes.ts";
 import { isLed } from "../../core/status.ts";
+import { hasUnsyncedLeader } from "../../core/synced-logs.ts";
 import { changeGroups, commonNodes, type Group, type SlotChange } from "../../core/together.ts";
 import { isUnresponsive } from "../../failover/core/witnesses.ts";
 import type { WitnessView } from "./drop-witnesses.ts";
@@ -62,7 +63,7 @@ function chooseSynchrony(state: ClusterState, record: TableRecord, view: Witness
   if (wanted === "Asynchronous" || hasElections(state, id)) return undefined;
   if (wanted === "Consistent" || synchrony === "on") return synchrony;
   // A leader that serves in the term of its first members knows that the table is synchronous.
-  const hasBegun = (slot: SlotAssignment) => hasSetMembers(slot) && isLed(slot, view);
+  const hasBegun = (slot: SlotAssignment) => hasSetMembers(slot) && isLed(slot, view) && !hasUnsyncedLeader(slot, view);
   return state.assignments.get(id)?.every(hasBegun) ? "on" : "joining";
 }
 

@@ -59,6 +59,24 @@ describe("a replicator's links to real nodes", () => {
     expect(nodes.complaints).toEqual([]);
   });
 
+  test("a sealed slot is confirmed only when a power cut would take nothing from its leader or its follower", async () => {
+    const nodes = await StandbyNodes.open();
+    const [leader, follower] = [nodes.node(0), nodes.node(1)];
+    await nodes.write("SET copied 1");
+    await nodes.copy();
+    await nodes.replicate("SET logged 1");
+    await nodes.slot.confirm(LONG_MS);
+    follower.files.holdsSyncs = true;
+    await nodes.slot.seal(CLAIM, cutOf(2));
+    const whole = { keyCount: nodes.leader.recordCount, entryCount: leader.entryCount };
+    const early = await nodes.slot.confirm(50).finally(() => follower.files.releaseSyncs());
+    expect([early, await leader.countAfterPowerCut()]).toEqual([{ behindCount: 1 }, whole]);
+    expect([await nodes.slot.confirm(LONG_MS), await follower.countAfterPowerCut()]).toEqual([
+      { behindCount: 0 },
+      whole,
+    ]);
+  });
+
   test("a node's refusal reaches the caller with its error code and the node's name", async () => {
     const nodes = await StandbyNodes.open();
     const topology = nodes.topology.value;

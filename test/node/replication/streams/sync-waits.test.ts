@@ -21,14 +21,25 @@ async function start() {
 }
 
 test("WAITAOF counts a replica only after it has synced the entries to disk", async () => {
-  const { wait, sync } = await start();
+  const { cluster, wait } = await start();
+  const releases = [1, 2].map((node) => cluster.machine(node).holdDisk());
   expect(await wait(0, 1, 50)).toEqual([0, 0]);
   expect(await wait(1, 0)).toEqual([1, 0]);
-  await sync(1);
+  releases[0]?.();
   expect(await wait(1, 1)).toEqual([1, 1]);
   expect(await wait(1, 2, 50)).toEqual([1, 1]);
-  await sync(2);
+  releases[1]?.();
   expect(await wait(0, 2)).toEqual([1, 2]);
+});
+
+test("WAITAOF makes the followers sync at once if it waits for one, and otherwise leaves them alone", async () => {
+  const { cluster, wait } = await start();
+  const countUnsynced = () => [1, 2].filter((node) => cluster.replica(0, node).durableIndex < 5).length;
+  expect(await wait(1, 0)).toEqual([1, 0]);
+  await cluster.pass(200);
+  expect(countUnsynced()).toBe(2);
+  expect(await wait(1, 2, 200)).toEqual([1, 2]);
+  expect(countUnsynced()).toBe(0);
 });
 
 test("WAITAOF counts followers again after they reconnect, even without new writes", async () => {

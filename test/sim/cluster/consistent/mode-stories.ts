@@ -48,6 +48,30 @@ export async function threeModes(cluster: ConsistentCluster): Promise<void> {
   await finishUnnoticed(cluster);
 }
 
+/**
+ * The followers commit writes that the leader's slow disk lacks, and the table becomes synchronous. As soon as it is, all machines
+ * lose power, and the followers return late. The leader is then the only member, so it must have had those writes on its disk.
+ */
+export async function unsyncedLeaderLeaves(cluster: ConsistentCluster): Promise<void> {
+  const { world, managers } = cluster;
+  const [leader] = votersOfFirst(cluster);
+  const isSynchronous = () => managers.session?.state?.assignments.values().next().value?.[0]?.consensus === undefined;
+  const release = leader.data.holdDisk();
+  await expectWrites(cluster, cluster.serving, 1000);
+  cluster.changeMode("Asynchronous");
+  await world.pass(1500, isSynchronous);
+  if (!isSynchronous()) leader.node?.process.soon(release);
+  await world.pass(FAILED_OVER_MS, isSynchronous);
+  if (!isSynchronous()) world.fail("late: the table is still consistent");
+  for (const machine of cluster.machines) {
+    machine.crash("powerCut");
+    cluster.repairAfter(machine === leader ? 20 : FAILED_OVER_MS, () => machine.start());
+  }
+  release();
+  await world.pass(FAILED_OVER_MS);
+  await cluster.finish();
+}
+
 /** Requests the other consistency mode, and returns shortly after the manager has taken `stepCount` steps of the change. */
 async function reachStepOfChange(cluster: ConsistentCluster, stepCount: number): Promise<void> {
   const { world, managers } = cluster;

@@ -21,7 +21,13 @@ import {
   tornTurns,
   unopenedTerm,
 } from "./election-stories.ts";
-import { changingModes, joiningWithoutLeader, modesAmidDeaths, threeModes } from "./mode-stories.ts";
+import {
+  changingModes,
+  joiningWithoutLeader,
+  modesAmidDeaths,
+  threeModes,
+  unsyncedLeaderLeaves,
+} from "./mode-stories.ts";
 import { type FaultName, finishUnnoticed, inflict, inflictSome, type Story, votersOfFirst } from "./story-steps.ts";
 import { movesAmidFaults, onlyLearner, outdatedVoters, unawareVoters } from "./voter-stories.ts";
 
@@ -133,6 +139,7 @@ const STORIES: Readonly<Record<string, Story>> = {
   modesAmidFaults: changingModes([...NODE_FAULTS, ...LINK_FAULTS, ...MANAGER_FAULTS]),
   joiningWithoutLeader,
   modesAmidDeaths,
+  unsyncedLeaderLeaves,
   storm,
 };
 
@@ -147,6 +154,7 @@ const NEEDED_SHAPES: Readonly<Record<string, Partial<ConsistentShape>>> = {
   stalledLeader: { nodes: 3, slots: 4 },
   joiningWithoutLeader: { consistency: "Asynchronous" },
   slowFollower: { nodes: 3 },
+  unsyncedLeaderLeaves: { nodes: 3, leaders: "Together", fsync: "no" },
   onlyLearner: { nodes: 4 },
   outdatedVoters: { nodes: 5, leaders: "Together" },
   unawareVoters: { nodes: 5, leaders: "Together" },

@@ -19,6 +19,7 @@ import {
   plannedWork,
 } from "./fault-stories.ts";
 import { frozenFollowerAndManagers } from "./freeze-stories.ts";
+import { powerCutAfterModeChange, powerCutAfterMove } from "./power-stories.ts";
 import { formerLeaderFirst, halfWithManagers, shapeOfFormerLeader } from "./restore-stories.ts";
 import {
   deathAfterDeath,
@@ -74,6 +75,19 @@ const STORIES = new Map<Story, (nodes: number, course: number) => Partial<Shape>
   [restoredVolumeAlone, shapeOfRestore],
   [lateAfterRestore, () => ({ nodes: 3, replicas: 3, leaders: "Together" })],
   [restoredLastMember, (nodes) => ({ ...withWitness(nodes), leaders: "Together" })],
+  [powerCutAfterModeChange, (_, course) => ({ ...(course % 2 === 0 && ONE_NODE), ...ASYNCHRONOUS, fsync: "no" })],
+  // With large segments, the new replica is filled from the log. A snapshot would be synced by itself.
+  [
+    powerCutAfterMove,
+    () => ({
+      ...ASYNCHRONOUS,
+      nodes: 2,
+      replicas: 1,
+      leaders: "Together",
+      fsync: "no",
+      planeOptions: { segmentBytes: 1024 * 1024 },
+    }),
+  ],
 ]);
 
 export const SYNCHRONOUS_STORIES: readonly string[] = [...STORIES.keys()].map(({ name }) => `${SYNCHRONOUS}/${name}`);
