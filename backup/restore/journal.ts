@@ -3,7 +3,7 @@
  * It also acts as a lease, which prevents two restores from running at once.
  *
  * Invariants
- * 1. The journal is created before any key is restored. It is changed only by compare-and-set.
+ * 1. The journal is on disk before any key is restored. It is changed only by compare-and-set.
  * 2. The owning process rewrites it every second. Each successful write allows the owner to send keys for PERMIT_MS, counted from
  *    the start of that write.
  * 3. Another process takes over only if the journal was released, or has not changed for LEASE_MS.
@@ -37,6 +37,11 @@ const tallySchema = z.object({
   keyCount: countSchema,
   /** How many of the keys in `keyCount` have no expiry. */
   lastingCount: countSchema,
+  /** The other keys of `keyCount`, by their expiry (core/expiry-counts.ts). Absent in a journal of version 0.8.0 or earlier. */
+  expiryCounts: z
+    .array(z.tuple([countSchema, countSchema]).readonly())
+    .readonly()
+    .optional(),
   /** The number of keys that existed at the restored moment, but were skipped because they have expired since. */
   expiredCount: countSchema,
   /** Like `expiredCount`, for hash fields. Absent in a journal of version 0.3.0. */
@@ -152,7 +157,7 @@ export class Journal {
   async save(lane: Lane): Promise<void> {
     const startMs = this.#deps.clock.monotonicMs();
     await this.#replace(lane, ["SET", JOURNAL_KEY, this.#encode(this.#owner)]);
-    if (!this.isClaimed) await waitForFollower(lane);
+    if (!this.isClaimed) await confirmJournal(lane);
     this.#permitUntilMs = startMs + PERMIT_MS;
     this.#renewed.resolve();
     this.#renewed = Promise.withResolvers();
@@ -201,6 +206,6 @@ export class Journal {
   }
 }
 
-async function waitForFollower(lane: Lane): Promise<void> {
-  await lane.replicate(lane.target.leaderOf(JOURNAL_KEY), { writes: [], reads: [] });
+async function confirmJournal(lane: Lane): Promise<void> {
+  await lane.replicate(lane.target.leaderOf(JOURNAL_KEY), { writes: [], reads: [], mustSync: true });
 }

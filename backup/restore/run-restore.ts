@@ -24,6 +24,7 @@ import { copySlots } from "./copy-slots.ts";
 import { describeExpired, describeLateOpening, MAX_SHIFT_LOSS_MS } from "./core/expiries.ts";
 import { describeMissingUsers } from "./core/notices.ts";
 import { type FoundJournal, JOURNAL_KEY, Journal, NOTHING_DONE, readJournal, type Tally } from "./journal.ts";
+import { countLostKeys } from "./lost-keys.ts";
 import { formatContents, listMissing, type Missing } from "./missing-keys.ts";
 import { type OpenSource, RestoreSource } from "./restore-source.ts";
 import { RestoreStatus } from "./restore-status.ts";
@@ -32,6 +33,7 @@ import { countKeys, hasOtherKeys } from "./target-keys.ts";
 import {
   abortGate,
   closeGate,
+  createSync,
   ENDED,
   notEmptyError,
   readGate,
@@ -85,6 +87,8 @@ class Restore {
   readonly #deps: ImportDeps;
   readonly #stop = new AbortController();
   readonly #status: RestoreStatus;
+  /** Makes one attempt to make the writes so far durable. Undefined in a dry run without a target. */
+  readonly #sync: (() => Promise<void>) | undefined;
   #journal: Journal | undefined;
   #hasBegunSlots = false;
   #isFinishing = false;
@@ -95,6 +99,7 @@ class Restore {
     this.#request = request;
     this.#target = address && new RoutedServer(address, deps.clock);
     this.#deps = { ...deps, signal };
+    this.#sync = this.#target && createSync(this.#target.openLane(), deps.output);
     this.#source = new RestoreSource(request, this.#deps);
     this.#status = new RestoreStatus(deps.clock);
     // Close the connections on abort, except during the final step.
@@ -259,14 +264,16 @@ class Restore {
     output.line(`opened the table without ${formatContents(missing)}`);
   }
 
-  /** Counts the target's keys without an expiry, excluding the journal. The journal must exist. */
-  async #countLasting(lane: Lane): Promise<number> {
+  /** Makes the restored keys durable, and then counts those that the target has lost. It can lose no more after that. */
+  async #syncAndCountLost(lane: Lane, journal: Journal): Promise<number> {
+    await new Patience(this.#request.patience, this.#deps).insist(async () => await this.#sync?.());
     const read = async (): Promise<TableCounts> => {
       const counts = await countKeys(lane);
       if (counts.all === 0) throw interrupted("the target cannot count its keys");
       return counts;
     };
-    return (await this.#awaitCounts(() => this.#insist(lane, read))).lasting - 1;
+    const counts = await this.#awaitCounts(() => this.#insist(lane, read));
+    return await this.#insist(lane, () => countLostKeys(lane, journal.tally, counts));
   }
 
   /** Returns the target's counts once they are exact. @throws OperatingError `GaveUp` if that takes too long. */
@@ -301,10 +308,9 @@ class Restore {
     try {
       for (let isRepeated = false; ; isRepeated = true) {
         await copySlots({ ...this.#request, ...source, journal, target, status, onSlots, fail }, this.#deps);
-        const { lastingCount, missing } = journal.tally;
-        const missingCount = lastingCount - (missing?.lastingCount ?? 0) - (await this.#countLasting(lane));
-        if (missingCount <= 0) break;
-        const problem = `the target has lost ${formatKeys(missingCount)} that it had acknowledged`;
+        const lostCount = await this.#syncAndCountLost(lane, journal);
+        if (lostCount === 0) break;
+        const problem = `the target has lost ${formatKeys(lostCount)} that it had acknowledged`;
         journal.tally = NOTHING_DONE;
         if (isRepeated) throw new OperatingError("KeysLost", `${problem}; check its nodes, and run this command again`);
         output.line(`${problem}; writing all slots again`);
@@ -335,7 +341,7 @@ class Restore {
   }
 
   /**
-   * Removes the journal and then opens the table, so that clients never see the journal.
+   * Removes the journal durably and then opens the table, so that clients never see the journal.
    * If the table cannot be opened, the journal is written again.
    */
   async #finish(lane: Lane, journal: Journal): Promise<void> {
@@ -345,15 +351,21 @@ class Restore {
     this.#deps.signal.throwIfAborted();
     this.#isFinishing = true;
     await new Patience(this.#request.patience, this.#deps).insist(async () => {
-      if (isRetry && (await tryBriefly(target, (other) => this.#hasOpened(other, target.isGated)))) return;
+      if (isRetry && (await tryBriefly(target, (other) => this.#hasOpened(other, target.isGated)))) {
+        if (!target.isGated) await this.#sync?.();
+        return;
+      }
       isRetry = true;
       await lane.attempt(async () => {
         await journal.remove(lane);
-        if (!target.isGated) return;
-        await report(lane, "END", end).catch(async (error: unknown) => {
+        try {
+          await this.#sync?.();
+          if (await readJournal(lane)) throw interrupted("the target has lost the removal of the journal");
+          if (target.isGated) await report(lane, "END", end);
+        } catch (error) {
           await journal.save(lane).catch(() => {});
           throw error;
-        });
+        }
       });
     });
     const warning = describeLateOpening(journal.tally.earliestShiftMs, target.nowMs());

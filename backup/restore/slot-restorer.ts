@@ -29,6 +29,7 @@ import type { WholeValue } from "../../operator/redis/writer/key-writer.ts";
 import { isBatchFull } from "../../operator/redis/writer/piece-writer.ts";
 import type { ArchivedTable, BaseCopy } from "../archive/objects.ts";
 import { retimingOf } from "./core/expiries.ts";
+import { ExpiryCounts } from "./core/expiry-counts.ts";
 import { Overwrites } from "./core/overwrites.ts";
 import type { TouchedKeys } from "./core/touched-keys.ts";
 import type { Tally } from "./journal.ts";
@@ -95,12 +96,14 @@ export class SlotRestorer {
   readonly tally: Tally;
   readonly #deps: SlotRestorerDeps;
   readonly #hashKey: HashKey;
+  readonly #expiryCounts: ExpiryCounts;
   #plane: ScratchPlane | undefined;
   #planeBytes = 0;
   #slotEndBytes = 0;
 
   constructor(from: Tally, deps: SlotRestorerDeps) {
     this.tally = { ...from };
+    this.#expiryCounts = new ExpiryCounts(from.expiryCounts);
     this.#deps = deps;
     this.#hashKey = hashKeyOf(deps.table);
   }
@@ -127,6 +130,7 @@ export class SlotRestorer {
     if (scratch !== undefined) await this.#writeScratch(scratch);
     if (this.#planeBytes >= PLANE_BYTES) await this.close();
     status.doneBytes = this.#slotEndBytes;
+    this.tally.expiryCounts = this.#expiryCounts.save(this.#deps.nowMs());
     this.tally.doneSlots++;
   }
 
@@ -257,7 +261,7 @@ export class SlotRestorer {
     const readTimes = () => {
       const targetMs = nowMs();
       const opensMs = Math.ceil(targetMs + closedForMs());
-      return { opensMs, ...retimingOf(expiries, { momentMs: timeMs, nowMs: targetMs, opensMs }) };
+      return { targetMs, opensMs, ...retimingOf(expiries, { momentMs: timeMs, nowMs: targetMs, opensMs }) };
     };
     let times = readTimes();
     let values: WholeValue[] = [];
@@ -283,7 +287,9 @@ export class SlotRestorer {
       }
       const value = readValue(record, pages, times);
       tally.keyCount++;
-      if (times.retime(recordEndMs(record.value, 0)) === 0) tally.lastingCount++;
+      const endMs = times.retime(recordEndMs(record.value, 0));
+      if (endMs === 0) tally.lastingCount++;
+      else this.#expiryCounts.add(endMs, times.targetMs);
       if ("fill" in value) {
         await writer.writeLarge(database, value, onSent);
         times = readTimes();

@@ -7,8 +7,10 @@ import { codeOf, OperatingError } from "../../node/base/errors.ts";
 import { formatReasonTag, type RestoreProgress, TARGET_NOT_EMPTY } from "../../node/meta/api/backup-api.ts";
 import type { RestoreRequest } from "../../operator/cli/backup/restore-verb.ts";
 import { type Address, readAddress } from "../../operator/redis/address.ts";
+import type { Printer } from "../../operator/redis/patience.ts";
 import type { Lane, RoutedServer } from "../../operator/redis/routed-server.ts";
 import { errorReplyOf, unlessRefused } from "../../operator/redis/server.ts";
+import { TableSyncs } from "../../operator/redis/table-syncs.ts";
 import type { KeyWriterDeps } from "../../operator/redis/writer/key-writer.ts";
 import type { TargetPlan } from "../../operator/redis/writer/values.ts";
 
@@ -66,6 +68,22 @@ export async function tryBriefly<Result>(
   timer.cancel();
   target.close(ENDED);
   return result;
+}
+
+/**
+ * Returns a function that makes one attempt to make all writes to the target durable (operator/redis/table-syncs.ts).
+ * That function replaces the lane's connections, and throws OperatingError `CommandDenied` if the user may not run WAITAOF.
+ */
+export function createSync(lane: Lane, output: Printer): () => Promise<void> {
+  const syncs = new TableSyncs(
+    (command) => lane.call(lane.target.entry, command),
+    (line) => output.line(line),
+  );
+  return async () => {
+    lane.disconnect();
+    if (await lane.attempt(() => syncs.sync())) return;
+    throw new OperatingError("CommandDenied", "the target refuses WAITAOF; allow it, and run this command again");
+  };
 }
 
 export function notEmptyError({ address, isGated }: RoutedServer): OperatingError {

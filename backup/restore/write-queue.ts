@@ -138,7 +138,7 @@ export class WriteQueue implements KeySink {
     },
   ): Promise<void> {
     let refusalCount = 0;
-    await this.#begin(database, async (channel) => {
+    const work: Work = async (channel) => {
       try {
         await job.write(channel);
         return undefined;
@@ -148,18 +148,20 @@ export class WriteQueue implements KeySink {
         if (++refusalCount < MAX_REFUSALS) throw interrupted(messageOf(error));
         return job.toMissing(error);
       }
-    });
+    };
+    // The final count of keys would not show that a power cut has taken a library, or the last pieces of a value.
+    await this.#begin(database, work, true);
     await this.#settle();
   }
 
-  async #begin(database: number, work: Work): Promise<void> {
+  async #begin(database: number, work: Work, mustSync = false): Promise<void> {
     const { patience, permit } = this.#deps;
     const slot = this.#slot;
     const oldest = this.#lanes[0] as { readonly lane: Lane; done: Promise<void> };
     const { lane } = oldest;
     await oldest.done;
     oldest.done = patience
-      .insist(() => lane.attempt(() => work(confirmingChannel(lane, database, permit))))
+      .insist(() => lane.attempt(() => work(confirmingChannel(lane, database, { permit, mustSync }))))
       .then((missing) => {
         slot.missing = addMissing(slot.missing, missing);
       });

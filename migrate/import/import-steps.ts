@@ -15,6 +15,7 @@ import {
 import type { Address, Side } from "../../operator/redis/address.ts";
 import { isApproximate } from "../../operator/redis/approximate-counts.ts";
 import { countKvrocksDatabases } from "../../operator/redis/kvrocks.ts";
+import { interrupted } from "../../operator/redis/link.ts";
 import type { ImportDeps, Printer } from "../../operator/redis/patience.ts";
 import { type Server, unlessRefused } from "../../operator/redis/server.ts";
 import { hasStaleCounts, readKeyCount, type ServerFacts } from "../../operator/redis/survey.ts";
@@ -23,6 +24,7 @@ import type { RoomWatch } from "../../operator/redis/writer/target-room.ts";
 import type { FunctionsOutcome } from "./functions.ts";
 import type { Journal, Position } from "./journal.ts";
 import { type PassDeps, Passes } from "./passes.ts";
+import type { TargetSyncs } from "./target-syncs.ts";
 
 /** The import of one database. */
 export interface DatabaseImport extends Omit<PassDeps, "clock"> {
@@ -38,7 +40,7 @@ export interface DatabaseImport extends Omit<PassDeps, "clock"> {
 }
 
 /** The results of the checks at the end of an import. The check `values` fails if any value was copied incompletely. */
-export type ImportVerdict = CopyVerdict<"keys" | "values" | "functions" | "evictions" | "databases">;
+export type ImportVerdict = CopyVerdict<"keys" | "values" | "functions" | "evictions" | "databases" | "durability">;
 
 export interface DatabaseOutcome {
   readonly hasAllKeys: boolean;
@@ -121,6 +123,7 @@ export function noteLossesIn(journal: Journal, database: number): (key: Buffer, 
 /** Imports one database: a first pass copies the keys, and a second checks that they have arrived. Then prints the result. */
 export async function importDatabase(job: DatabaseImport, deps: ImportDeps): Promise<DatabaseOutcome> {
   const position = await runPasses(job, deps);
+  for (const line of job.syncs.takeNotices()) deps.output.line(line);
   await conclude(job, position, deps.output);
   return { hasAllKeys: position.missing + position.stale + position.different === 0, lateCount: position.late };
 }
@@ -139,6 +142,21 @@ export async function checkEvictions(room: RoomWatch, outcomes: readonly Databas
   );
 }
 
+/**
+ * Runs `load`, which loads function libraries into `target`, and makes them durable.
+ * It rejects with `Interrupted` if the target may have lost them meanwhile.
+ */
+export async function loadDurably(
+  load: () => Promise<FunctionsOutcome>,
+  { target, syncs }: { readonly target: Server; readonly syncs: TargetSyncs },
+): Promise<FunctionsOutcome> {
+  const history = await syncs.readHistory();
+  const outcome = await load();
+  await syncs.syncWritesOf(target);
+  if (outcome.copiedCount === 0 || (await syncs.readHistory()) === history) return outcome;
+  throw interrupted("the target may have failed over while it got the function libraries");
+}
+
 /** Prints how many libraries were copied. Returns what was not copied. */
 export function reportFunctions({ copiedCount, kept, failures }: FunctionsOutcome, output: Printer): readonly string[] {
   if (copiedCount > 0) output.line(`copied ${copiedCount} function ${copiedCount === 1 ? "library" : "libraries"}`);
@@ -147,8 +165,8 @@ export function reportFunctions({ copiedCount, kept, failures }: FunctionsOutcom
 }
 
 async function runPasses(job: DatabaseImport, { clock, output }: ImportDeps): Promise<Position> {
-  const { pages, copier, patience, target, journal, from, beforeFullCheck } = job;
-  const passes = new Passes(from, job.isReplacing, { clock, pages, copier, patience, target, beforeFullCheck });
+  const { pages, copier, patience, target, syncs, journal, from, beforeFullCheck } = job;
+  const passes = new Passes(from, job.isReplacing, { clock, pages, copier, patience, target, syncs, beforeFullCheck });
   journal.write(from);
   const hideProgress = new Progress(clock, () => ({
     phase: passes.position.pass === "copy" ? "copying" : "checking",

@@ -6,6 +6,7 @@
  * Invariants:
  * - `position` moves past a page only when all keys of that page have been processed.
  * - The check pass compares the value of each key in the target that this run is not known to have written.
+ * - The target syncs before each check pass, so that it cannot lose a key that the pass has found.
  */
 
 import type { Clock } from "../../node/base/clock.ts";
@@ -19,6 +20,7 @@ import { identityOf } from "../compare/sides.ts";
 import { type Position, restartCheck } from "./journal.ts";
 import type { KeyCopier } from "./key-copier.ts";
 import type { KeyPages } from "./key-pages.ts";
+import type { TargetSyncs } from "./target-syncs.ts";
 
 export interface PassDeps {
   readonly clock: Clock;
@@ -26,6 +28,7 @@ export interface PassDeps {
   readonly copier: Pick<KeyCopier, "copy" | "compare" | "isInTarget" | "sentBytes">;
   readonly patience: Patience;
   readonly target: Server;
+  readonly syncs: Pick<TargetSyncs, "syncWritesOf" | "readHistory" | "takeNotices">;
   /** If set, it runs before the check pass, which then compares every key. */
   readonly beforeFullCheck?: (() => Promise<void>) | undefined;
 }
@@ -62,6 +65,10 @@ export class Passes {
   #recent: { readonly atMs: number; readonly position: Position }[] = [];
   /** The keys that the check pass must compare. Undefined means all keys. */
   #unverified: Set<string> | undefined;
+  /** The target's history at the start, or at its last sync. */
+  #history = "";
+  /** `position.late` at the target's last sync. */
+  #syncedLateCount = 0;
 
   constructor(position: Position, isReplacing: boolean, deps: PassDeps) {
     this.position = position;
@@ -81,8 +88,9 @@ export class Passes {
   }
 
   async run(): Promise<void> {
-    const { clock, target } = this.#deps;
+    const { clock, target, patience, syncs } = this.#deps;
     let isCheckInDoubt = false;
+    this.#history = await patience.insist(() => syncs.readHistory());
     if (this.position.pass === "check") await this.#beginCheck();
     for (let repeatsLeft = MAX_REPEATS; ;) {
       const { interruptionCount } = target;
@@ -100,6 +108,9 @@ export class Passes {
       }
       if (hasMore) continue;
       if (this.position.pass === "check") {
+        // The keys that this pass has copied were not synced when it checked them.
+        const hasLateKeys = this.position.late > this.#syncedLateCount;
+        if (hasLateKeys && !(await this.#sync()) && repeatsLeft > 0) isCheckInDoubt = true;
         if (!isCheckInDoubt) return;
         repeatsLeft--;
       }
@@ -108,7 +119,22 @@ export class Passes {
     }
   }
 
+  /** Makes the writes so far durable. Returns false if the target may have lost some of them since the last call. */
+  async #sync(): Promise<boolean> {
+    const { patience, syncs, target } = this.#deps;
+    const before = this.#history;
+    this.#history = await patience.insist(async () => {
+      await syncs.syncWritesOf(target);
+      return await syncs.readHistory();
+    });
+    this.#syncedLateCount = this.position.late;
+    // A lost overwrite leaves the old value, which only a comparison finds.
+    if (this.#isReplacing && this.#history !== before) this.#unverified = undefined;
+    return this.#history === before;
+  }
+
   async #beginCheck(): Promise<void> {
+    await this.#sync();
     await this.#deps.beforeFullCheck?.();
     this.gapCount = 0;
     this.position = restartCheck(this.position);

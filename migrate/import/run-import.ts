@@ -27,6 +27,7 @@ import {
   importDatabase,
   inDatabase,
   introduce,
+  loadDurably,
   noteLossesIn,
   report,
   reportFunctions,
@@ -37,6 +38,7 @@ import { KeyPages } from "./key-pages.ts";
 import { type Ends, isSameServer, type Plan, preflight } from "./preflight.ts";
 import { ScanPace } from "./scan-pace.ts";
 import { SourceWatch } from "./source-watch.ts";
+import { TargetSyncs } from "./target-syncs.ts";
 
 interface Job extends Ends {
   readonly options: ImportOptions;
@@ -96,6 +98,7 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
     const { watch, beforeFullCheck } = await watchSource(first, resumed !== undefined);
     const { copied, leftOut, unchecked } = await chooseDatabases(first);
     await patience.insist(() => room.begin(resumed !== undefined));
+    const syncs = new TargetSyncs(room.server, first.plan.target, resumed !== undefined);
     let isIncomplete = resumed?.isIncomplete ?? false;
     const outcomes: DatabaseOutcome[] = [];
     for (const database of copied) {
@@ -104,7 +107,8 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
       if (database === 0) for (const line of leftOut) output.line(line);
       if (resumed?.database === database) output.line(`resuming from ${journal.path}`);
       const from = findStart(resumed, database, isIncomplete);
-      if (!options.isDryRun) outcomes.push(await copyKeys(job, { from, totalKeys, close, beforeFullCheck }, deps));
+      if (!options.isDryRun)
+        outcomes.push(await copyKeys(job, { from, totalKeys, close, syncs, beforeFullCheck }, deps));
       isIncomplete ||= outcomes.some(({ hasAllKeys }) => !hasAllKeys);
       // Close this database's connections now, because either server may limit connections.
       const done = new OperatingError("Stopped", "the database is copied");
@@ -118,7 +122,8 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
       keys: checkThat(!isIncomplete),
       values: checkNone(journal.losses),
       memberExpiries: checkMemberExpiries(first.plan.source),
-      functions: checkNone(options.skipsFunctions ? [] : await importFunctions(first, output)),
+      functions: checkNone(options.skipsFunctions ? [] : await importFunctions(first, syncs, output)),
+      durability: syncs.check,
       evictions: await patience.insist(() => checkEvictions(room, outcomes)),
       databases: checkThat(leftOut.length === 0 || addresses.source.database !== undefined),
       survey:
@@ -129,6 +134,7 @@ export async function runImport(options: ImportOptions, deps: ImportDeps): Promi
         watch.conclude({ isWhole: leftOut.length + unchecked.length === 0, remedies: REMEDIES }),
       ),
     };
+    for (const line of syncs.takeNotices()) output.line(line);
     const isComplete = report(verdict, output);
     for (const line of leftOut) output.line(line);
     journal.remove();
@@ -193,14 +199,15 @@ async function describeNamespaces(source: Server): Promise<readonly string[]> {
 }
 
 /** Copies the function libraries. Returns a message for each library that was not copied. */
-async function importFunctions(job: Job, output: Printer): Promise<readonly string[]> {
-  const { plan, options, patience } = job;
-  return reportFunctions(await patience.insist(() => copyFunctions(job, plan, options.isReplacing)), output);
+async function importFunctions(job: Job, syncs: TargetSyncs, output: Printer): Promise<readonly string[]> {
+  const { target, plan, options, patience } = job;
+  const load = () => copyFunctions(job, plan, options.isReplacing);
+  return reportFunctions(await patience.insist(() => loadDurably(load, { target, syncs })), output);
 }
 
 function copyKeys(
   { source, target, plan, options, journal, patience }: Job,
-  run: Pick<DatabaseImport, "from" | "totalKeys" | "close" | "beforeFullCheck">,
+  run: Pick<DatabaseImport, "from" | "totalKeys" | "close" | "syncs" | "beforeFullCheck">,
   deps: ImportDeps,
 ): Promise<DatabaseOutcome> {
   const onLoss = noteLossesIn(journal, run.from.database);

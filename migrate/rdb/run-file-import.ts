@@ -22,12 +22,14 @@ import {
   importDatabase,
   inDatabase,
   introduce,
+  loadDurably,
   noteLossesIn,
   report,
   reportFunctions,
 } from "../import/import-steps.ts";
 import { findStart, Journal } from "../import/journal.ts";
 import { preflightTarget } from "../import/preflight.ts";
+import { TargetSyncs } from "../import/target-syncs.ts";
 import { findLaterWrites, findRdbFile } from "./append-only.ts";
 import { refuseSnapshotPath } from "./dragonfly-files.ts";
 import { DamagedFile } from "./file-cursor.ts";
@@ -105,13 +107,15 @@ class FileImport {
     const laterAtStart = readLaterWrites();
     if (laterAtStart !== undefined) output.line(`not copied: ${laterAtStart}`);
     for (const line of leftOut) output.line(line);
-    const { hasAllKeys, outcomes } = await this.#copyDatabases(copied, { survey, plan, journal });
+    const syncs = new TargetSyncs(this.#room.server, plan.target, journal.read() !== undefined);
+    const { hasAllKeys, outcomes } = await this.#copyDatabases(copied, { survey, plan, journal, syncs });
     if (this.#options.isDryRun) {
       output.line(DRY_RUN_END);
       return true;
     }
     const load = () => loadLibraries(this.#target, plan.target, { libraries: survey.libraries, isReplacing });
-    const libraries = skipsFunctions ? [] : reportFunctions(await this.#patience.insist(load), output);
+    const loadAll = () => loadDurably(load, { target: this.#target, syncs });
+    const libraries = skipsFunctions ? [] : reportFunctions(await this.#patience.insist(loadAll), output);
     const damage = survey.damage === undefined ? [] : [`whatever is lost because ${path} ${survey.damage}`];
     const later = readLaterWrites() ?? laterAtStart ?? [];
     for (const what of survey.ignored) output.line(`ignored: ${what}`);
@@ -119,10 +123,12 @@ class FileImport {
       keys: checkThat(hasAllKeys),
       values: checkNone(journal.losses),
       functions: checkNone(libraries),
+      durability: syncs.check,
       evictions: await this.#patience.insist(() => checkEvictions(this.#room, outcomes)),
       file: checkNone([...survey.losses, ...damage].concat(later)),
       databases: checkThat(leftOut.length === 0 || database !== undefined),
     };
+    for (const line of syncs.takeNotices()) output.line(line);
     const isComplete = report(verdict, output);
     for (const line of leftOut) output.line(line);
     journal.remove();
@@ -182,7 +188,7 @@ class FileImport {
 
   async #copyDatabases(
     databases: readonly number[],
-    { survey, plan, journal }: { survey: FileSurvey; plan: TargetPlan; journal: Journal },
+    { survey, plan, journal, syncs }: { survey: FileSurvey; plan: TargetPlan; journal: Journal; syncs: TargetSyncs },
   ): Promise<{ readonly hasAllKeys: boolean; readonly outcomes: readonly DatabaseOutcome[] }> {
     const { clock, output, signal } = this.#deps;
     const resumed = journal.read();
@@ -203,6 +209,7 @@ class FileImport {
         target,
         targetFacts: plan.target,
         journal,
+        syncs,
         patience: this.#patience,
         pages: keys,
         copier: keys,

@@ -15,6 +15,7 @@ import { type ClusterNode, interrupted, type Link, toError } from "./link.ts";
 import { ErrorReply, type Reply } from "./reply-parser.ts";
 import { askCluster, errorReplyOf, itemsOf, Server, unlessRefused } from "./server.ts";
 import { ASK_RANGES, parseRanges, parseReplicas, type TableRanges } from "./table-ranges.ts";
+import { SYNC_WAIT_MS } from "./table-syncs.ts";
 
 /** A command's result: its reply, or an OperatingError `Refused` if the server sent an error reply. */
 export type Result = Reply | OperatingError;
@@ -41,6 +42,8 @@ const UNREACHABLE_FACTOR = 20;
 interface Batch {
   readonly writes: readonly Command[];
   readonly reads: readonly Command[];
+  /** Whether the leader must also sync the writes before the reads run, so that a power cut cannot undo what those see. */
+  readonly mustSync?: boolean;
 }
 
 interface LaneLink extends Link {
@@ -226,15 +229,18 @@ export class Lane {
    */
   async confirm(
     node: ClusterNode,
-    { writes, reads }: Batch,
+    { writes, reads, mustSync }: Batch,
     database: number,
   ): Promise<{ readonly results: Result[]; readonly isConfirmed: boolean }> {
     const { clock } = this.target;
     const startMs = clock.monotonicMs();
     const wait = startMs < this.target.noWaitUntilMs ? [] : [["WAIT", 1, WAIT_MS]];
     const isAlone = this.target.noWaitUntilMs === Number.POSITIVE_INFINITY;
-    const results = await this.send(node, [...writes, ...wait, ...reads], database);
+    const sync = mustSync ? [["WAITAOF", 1, 0, SYNC_WAIT_MS]] : [];
+    const results = await this.send(node, [...writes, ...wait, ...sync, ...reads], database);
     const [followerCount] = repliesOf(results.splice(writes.length, wait.length));
+    if (mustSync && itemsOf(repliesOf(results.splice(writes.length, 1))[0])[0] !== 1)
+      throw interrupted("the target has failed over, or has not synced its log in time");
     if (followerCount === 0) {
       if (clock.monotonicMs() - startMs >= WAIT_MS / 2) this.target.noWaitUntilMs = clock.monotonicMs() + NO_WAIT_MS;
       // WAIT returned 0 long before its timeout. That means that the target failed over after a write on this connection.

@@ -2,11 +2,11 @@
  * Writes keys of one slot to a live table in one transaction, at most once.
  * The transaction also sets a work key, the "receipt". If the reply is lost, the receipt shows whether the transaction ran.
  *
- *   WATCH receipt keys… · EXISTS key… · MULTI · SET receipt 1 · the writes · EXEC · WAIT
+ *   WATCH receipt keys… · EXISTS key… · MULTI · SET receipt 1 · the writes · EXEC · WAIT · WAITAOF
  *
  * Invariants
  * 1. EXISTS decides which keys are written. If a client creates one of them before EXEC, WATCH cancels the transaction.
- * 2. The receipt has the value 1 if and only if the transaction took effect. A failover keeps or loses both together.
+ * 2. The receipt has the value 1 if and only if the transaction took effect. A failover or a power cut keeps or loses both together.
  * 3. If no follower has confirmed the EXEC, `SET receipt 0 NX` settles the outcome. Either the receipt already exists, or this
  *    write triggers the WATCH and cancels an EXEC that is still in flight.
  *    The restored keys are never read back, because a client may have changed them.
@@ -94,7 +94,11 @@ export class GuardedWrite<Write extends KeyWrite> {
     const head = receipt ? [["SET", receipt.name, 1, "EX", receipt.seconds]] : [];
     const transaction = [["MULTI"], ...head, ...written.flatMap(({ commands }) => commands), ["EXEC"]];
     this.#sent = { kind: "done", written, results: undefined };
-    const { results, isConfirmed } = await lane.confirm(node, { writes: transaction, reads: [] }, database);
+    const { results, isConfirmed } = await lane.confirm(
+      node,
+      { writes: transaction, reads: [], mustSync: true },
+      database,
+    );
     const error = results.find(isError);
     if (error !== undefined) return { kind: "refused", error };
     if (results.at(-1) === null) return { kind: "cancelled" };
@@ -120,7 +124,11 @@ export class GuardedWrite<Write extends KeyWrite> {
       ["EXPIRE", name, seconds],
     ];
     const lane = this.#lane;
-    const results = await lane.replicate(lane.target.leaderOf(name), { writes, reads: [["GET", name]] }, database);
+    const results = await lane.replicate(
+      lane.target.leaderOf(name),
+      { writes, reads: [["GET", name]], mustSync: true },
+      database,
+    );
     if (results.some(isError)) return { kind: "unknown" };
     return String(repliesOf(results).at(-1)) === "1" ? this.#sent : { kind: "cancelled" };
   }

@@ -25,7 +25,7 @@ import { createScratchDirectory, removeScratch } from "../scratch-directory.ts";
 import { checkScratchSpace } from "../scratch-space.ts";
 import { SlotRestorer } from "../slot-restorer.ts";
 import { sizeOf, sortLog } from "../sort-log.ts";
-import { ENDED, readGate, readTarget, tryBriefly } from "../target-table.ts";
+import { createSync, ENDED, readGate, readTarget, tryBriefly } from "../target-table.ts";
 import { BaseSearch } from "./base-search.ts";
 import { isError } from "./guarded-write.ts";
 import { LargeValueWriter } from "./large-value-writer.ts";
@@ -103,6 +103,7 @@ class PartialRestore {
     let expiredFieldCount: number;
     try {
       expiredFieldCount = await this.#copy(source).finally(hideProgress);
+      if (target !== undefined && !dryRun) await this.#patience.insist(createSync(target.lane, output));
     } catch (error) {
       if (!dryRun) {
         for (const line of this.#outcomes.describe(false)) output.line(line);
@@ -240,7 +241,7 @@ class PartialRestore {
  */
 async function inspect({ lane, room }: LiveTarget): Promise<void> {
   const { target } = lane;
-  const probes = [["TIME"], ["MULTI"], ["EXEC"], ["UNWATCH"], ["WAIT", 0, 1]];
+  const probes = [["TIME"], ["MULTI"], ["EXEC"], ["UNWATCH"], ["WAIT", 0, 1], ["WAITAOF", 0, 0, 1]];
   const denial = (
     await lane.send(target.entry, probes, 0).catch((error: unknown) => {
       lane.disconnect();

@@ -337,11 +337,12 @@ class FollowingImport {
       await following.patience.insist(() => following.steps.end());
       this.#signal.throwIfAborted();
       writeState(this.#stateFile, { ...following.state, isFinished: true });
-      this.#isComplete = isComplete(result.verdict);
+      const verdict = { ...result.verdict, durability: following.steps.syncs.check };
+      this.#isComplete = isComplete(verdict);
       const { extraCount } = following.follower;
       output.status("");
       if (extraCount > 0) report(`the import has deleted ${formatKeys(extraCount)} that only the target had`);
-      for (const line of describeVerdict(result.verdict)) report(line);
+      for (const line of [...following.steps.syncs.takeNotices(), ...describeVerdict(verdict)]) report(line);
       report(`finished: the target ${this.#isComplete ? "has all data of the source" : "lacks what is named above"}`);
       request.reply({ kind: "finished", isComplete: this.#isComplete });
       this.#end(new OperatingError("Stopped", "the import has finished"));

@@ -15,6 +15,7 @@ import type { FinalOutcome, FinalSteps } from "../follow/ports.ts";
 import { FunctionMirror } from "../functions.ts";
 import { inDatabase } from "../import-steps.ts";
 import type { Ends, Plan } from "../preflight.ts";
+import { TargetSyncs } from "../target-syncs.ts";
 import { idOf, type KeyName, RecentNames } from "./recent-names.ts";
 import { compareSample } from "./sample-comparison.ts";
 import { StreamSettler } from "./stream-settler.ts";
@@ -52,6 +53,8 @@ export interface OwnedFinalSteps extends FinalSteps {
   start(): Promise<void>;
   /** Deletes the work keys in the target. Call neither `run` nor `maintain` afterwards, because they would write the keys again. */
   end(): Promise<void>;
+  /** What the target has not confirmed about the durability of the writes. */
+  readonly syncs: Pick<TargetSyncs, "check" | "takeNotices">;
   /** The connections through which the final steps write to the target. */
   readonly targets: readonly Server[];
   /** Closes the connections. Idempotent. */
@@ -72,6 +75,7 @@ export function createFinalSteps(options: FinalStepsOptions, deps: { readonly cl
 }
 
 class ServerFinalSteps implements OwnedFinalSteps {
+  readonly syncs: TargetSyncs;
   readonly #options: FinalStepsOptions;
   readonly #ends = new Map<number, Ends>();
   readonly #targets: Server[] = [];
@@ -97,6 +101,7 @@ class ServerFinalSteps implements OwnedFinalSteps {
     this.#clock = clock;
     this.#openDatabases();
     this.#observer = new Server(addresses.target, clock);
+    this.syncs = new TargetSyncs(this.#observer, plan.target);
     this.#recent = new RecentNames(maxNameBytes);
     this.#streams = new StreamSettler({ ends: this.#ends, plan, maxNameBytes }, clock);
     // `--delete-extra` deletes the target's extra function libraries only if the import covers all of its databases.
@@ -109,6 +114,7 @@ class ServerFinalSteps implements OwnedFinalSteps {
       servers: this.#targets,
       observer: this.#observer,
       facts: plan.target,
+      syncs: this.syncs,
       salt: options.markerSalt ?? addresses.source.label,
     };
     this.#watch = new TargetWatch(watched, { names: this.#recent, clock });
@@ -147,6 +153,8 @@ class ServerFinalSteps implements OwnedFinalSteps {
       const message = `${messageOf(error)}; to notice lost writes, --follow needs ${needs} in the target`;
       throw new OperatingError("Unfit", message, { cause: error });
     });
+    if (await this.syncs.isRefused())
+      throw new OperatingError("Unfit", "to sync its writes, --follow needs WAITAOF in an asynchronous table");
   }
 
   async maintain(): Promise<FinalOutcome> {
@@ -192,8 +200,10 @@ class ServerFinalSteps implements OwnedFinalSteps {
     throw interrupted("the target may have failed over during the final steps");
   }
 
-  end(): Promise<void> {
-    return this.#watch.removeMarkers();
+  async end(): Promise<void> {
+    await this.#watch.removeMarkers();
+    // A power cut must not bring the work keys back into a table.
+    await this.syncs.sync();
   }
 
   stop(reason: unknown): void {

@@ -3,6 +3,7 @@
 import { hash } from "node:crypto";
 import { delay } from "../../../node/base/clock.ts";
 import { OperatingError } from "../../../node/base/errors.ts";
+import type { ClusterNode } from "../../../operator/redis/link.ts";
 import type { Reply } from "../../../operator/redis/reply-parser.ts";
 import { askCluster, itemsOf, type Server, unlessRefused } from "../../../operator/redis/server.ts";
 import { clusterCommandOf, type ServerFacts } from "../../../operator/redis/survey.ts";
@@ -59,15 +60,24 @@ export class RedisReplicas implements TargetReplicas {
 
   async #readMaster({ server, key }: Marker, isOneEnough: boolean): Promise<Omit<ReplicaState, "leaders">> {
     const node = server.nodeOf(key);
-    const readInfo = async () => String(await server.callAt(node, ["INFO", "replication"]));
-    const replicaCount = (await readInfo()).match(/^slave\d+:.*state=online/gm)?.length ?? 0;
-    const wanted = isOneEnough ? 1 : replicaCount;
-    const wait = () => unlessRefused(server.callAt(node, ["WAIT", wanted, WAIT_MS]));
-    // Skip WAIT if the master has no replicas. If it later restarts and loses writes, the value of its marker key reveals that.
-    const count = replicaCount === 0 ? 0 : ((await wait()) ?? (await awaitOffsets(readInfo, wanted, server)));
-    const copies = toCopies(Number(count), replicaCount);
-    return { copies, history: /^master_replid:(\w+)/m.exec(await readInfo())?.[1] ?? "" };
+    const copies = await waitForReplicas({ server, node }, isOneEnough);
+    const info = String(await server.callAt(node, ["INFO", "replication"]));
+    return { copies, history: /^master_replid:(\w+)/m.exec(info)?.[1] ?? "" };
   }
+}
+
+/** Waits briefly until the replicas of a Redis or Valkey master have the last write that `server` has sent to it. */
+export async function waitForReplicas(
+  { server, node }: { readonly server: Server; readonly node: ClusterNode },
+  isOneEnough = false,
+): Promise<Copies> {
+  const readInfo = async () => String(await server.callAt(node, ["INFO", "replication"]));
+  const replicaCount = (await readInfo()).match(/^slave\d+:.*state=online/gm)?.length ?? 0;
+  const wanted = isOneEnough ? 1 : replicaCount;
+  const wait = () => unlessRefused(server.callAt(node, ["WAIT", wanted, WAIT_MS]));
+  // Skip WAIT if the master has no replicas. If it later restarts and loses writes, the value of its marker key reveals that.
+  const count = replicaCount === 0 ? 0 : ((await wait()) ?? (await awaitOffsets(readInfo, wanted, server)));
+  return toCopies(Number(count), replicaCount);
 }
 
 /** Emulates WAIT for a user who may not run it, by polling the offsets in INFO. A replica reports its offset once a second. */

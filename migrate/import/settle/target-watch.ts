@@ -12,6 +12,7 @@ import type { Clock } from "../../../node/base/clock.ts";
 import { interrupted } from "../../../operator/redis/link.ts";
 import type { Server } from "../../../operator/redis/server.ts";
 import type { ServerFacts } from "../../../operator/redis/survey.ts";
+import type { TargetSyncs } from "../target-syncs.ts";
 import type { KeyName, RecentNames } from "./recent-names.ts";
 import { TargetMarkers } from "./target-markers.ts";
 import { RedisReplicas, type ReplicaState, TableReplicas, type TargetReplicas } from "./target-replicas.ts";
@@ -33,6 +34,7 @@ interface TargetWatchOptions {
   readonly observer: Server;
   readonly facts: ServerFacts;
   readonly salt: string;
+  readonly syncs: Pick<TargetSyncs, "sync">;
 }
 
 const NONE = Number.POSITIVE_INFINITY;
@@ -80,11 +82,15 @@ export class TargetWatch {
 
   /**
    * Checks whether the target has lost writes, and starts a new round of writes. Call it once before the import's first write.
-   * @param isFinal if true, rejects with `Interrupted` if the target has replicas, but none of them has all writes.
+   * @param isFinal if true, makes the writes durable. It rejects with `Interrupted` if the target has replicas, but none has all writes.
    */
   async check(isFinal: boolean): Promise<void> {
     const round = ++this.#names.round;
-    const { copies, leaders, ...state } = await this.#replicas.read(await this.#markers.advance(round), isFinal);
+    const markers = await this.#markers.advance(round);
+    // Sync first, so that the history below shows any loss from before the sync.
+    if (isFinal)
+      await this.#options.syncs.sync(markers.map(({ server, key }) => ({ server, node: server.nodeOf(key) })));
+    const { copies, leaders, ...state } = await this.#replicas.read(markers, isFinal);
     // Treat a broken connection like a failover, because another server may be answering now.
     const servers = [...this.#options.servers, this.#options.observer];
     const history = `${state.history} ${servers.reduce((sum, { interruptionCount }) => sum + interruptionCount, 0)}`;

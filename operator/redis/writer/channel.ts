@@ -49,14 +49,19 @@ export function sharedChannel(target: Server): Channel {
 
 /**
  * Returns a channel that confirms writes with WAIT. Use it only inside the callback of `lane.attempt`.
- * @param permit a check that this process may still write. It is awaited before each send.
+ * @param how.permit a check that this process may still write. It is awaited before each send.
+ * @param how.mustSync whether each send also waits for the leader's disk.
  */
-export function confirmingChannel(lane: Lane, database: number, permit: () => Promise<void>): Channel {
+export function confirmingChannel(
+  lane: Lane,
+  database: number,
+  { permit, mustSync }: { readonly permit: () => Promise<void>; readonly mustSync: boolean },
+): Channel {
   return {
     isConfirming: true,
     async send(key, writes, reads = []) {
       await permit();
-      return await lane.replicate(lane.target.leaderOf(key), { writes, reads }, database);
+      return await lane.replicate(lane.target.leaderOf(key), { writes, reads, mustSync }, database);
     },
   };
 }

@@ -69,7 +69,8 @@ export function describeEvictionRisk(room: TargetRoom | undefined): string | und
 export class RoomWatch {
   /** True if `findLosses` may have missed evictions, because the target has hidden or reset its eviction counter. */
   isBlind = false;
-  readonly #server: Server;
+  /** The watch's connection. It never writes. */
+  readonly server: Server;
   readonly #clock: Clock;
   #facts: ServerFacts | undefined;
   #before: Views = new Map();
@@ -80,7 +81,7 @@ export class RoomWatch {
   #logs: LogReading | undefined;
 
   constructor(address: Address, clock: Clock) {
-    this.#server = new Server(address, clock);
+    this.server = new Server(address, clock);
     this.#clock = clock;
   }
 
@@ -90,7 +91,7 @@ export class RoomWatch {
    * They may have removed keys that the previous run copied.
    */
   async begin(isResumed: boolean): Promise<void> {
-    this.#facts = await unlessRefused(identify(this.#server));
+    this.#facts = await unlessRefused(identify(this.server));
     this.#before = await this.#read();
     if ([...this.#before.values()].some(hidesEvictions)) this.#logs = await this.#readLogs();
     for (const [id, view] of this.#before) {
@@ -130,15 +131,15 @@ export class RoomWatch {
   }
 
   close(reason: unknown): void {
-    this.#server.close(reason);
+    this.server.close(reason);
   }
 
   #readLogs(): Promise<LogReading | undefined> {
-    return readLogs(this.#server, this.#facts);
+    return readLogs(this.server, this.#facts);
   }
 
   async #read(): Promise<Views> {
-    const server = this.#server;
+    const server = this.server;
     const masters = this.#facts?.isSharded ? await findMasters(server, this.#facts) : undefined;
     const neverEvicts = this.#facts?.product === "Kvrocks" || this.#facts?.product === "Pika";
     const views: Views = new Map();

@@ -23,7 +23,8 @@ async function start(kind: string, rewrite: Rewrite = (command) => command) {
   onTestFinished(() => server.close(new Error("the test has ended")));
   const lane = server.openLane();
   await server.survey(lane);
-  const channel = kind === "shared" ? sharedChannel(server) : confirmingChannel(lane, 0, async () => {});
+  const channel =
+    kind === "shared" ? sharedChannel(server) : confirmingChannel(lane, 0, { permit: async () => {}, mustSync: false });
   const plan = { target: await identify(server), canRestore: true, canRename: true };
   return { redis, writer: new KeyWriter(channel, plan, { clock, onSent: () => {} }) };
 }
