@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { OperatingError } from "../../../../node/base/errors.ts";
+import { codeOf, OperatingError } from "../../../../node/base/errors.ts";
 import { type Transaction, View } from "../../../../node/engine/transaction.ts";
 import { KeyedTree } from "../../../../node/engine/trees/keyed-tree.ts";
 import { ListTree } from "../../../../node/engine/trees/list-tree.ts";
@@ -49,7 +49,8 @@ test("a rollback undoes in-place page edits, both in the cache and in what is re
           await harness.engine.lock.runAlone(async () => {});
         } else if (typeof each === "string") {
           log.refuses = each === "refused flush";
-          await harness.engine.flusher.flushAll();
+          const refusal = await harness.engine.flusher.flushAll().catch(codeOf);
+          expect([undefined, log.refuses && "LogRefused"]).toContain(refusal);
           log.refuses = false;
         } else {
           const after = await harness.run((tx) => {

@@ -1,11 +1,12 @@
 import { expect, test } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
+import { MAX_FEATURE_LEVEL } from "../../../../node/meta/protocol-version.ts";
 import { openSlots } from "../../../support/storage/test-data-plane.ts";
 
 test("replay fails and names the entry if it has an unknown command or feature level", async () => {
   for (const [argv, level, what] of [
     [Argv.of("FUTURE", "a"), 1, "the command 'FUTURE'"],
-    [Argv.of("SET", "a", "1"), 9, "feature level 9"],
+    [Argv.of("SET", "a", "1"), MAX_FEATURE_LEVEL + 1, `feature level ${MAX_FEATURE_LEVEL + 1}`],
   ] as const) {
     const node = await openSlots();
     const { log } = node.shard(0);
