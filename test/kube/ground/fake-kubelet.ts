@@ -103,8 +103,6 @@ export class FakeKubelet {
   #working: Promise<void> = Promise.resolve();
   /** Returns the load figures that each node reports in its heartbeats. */
   load: (topology: Topology | undefined) => Partial<NodeLoad> = () => ({});
-  /** Returns the storage engine status that the pod's node reports. */
-  storageOf: (pod: Pod) => NodeLoad["storage"] = () => undefined;
   /** Returns the machine name that the downward API would give the pod as `spec.nodeName`. */
   machineOf: (pod: string) => string | undefined = () => undefined;
   /** Whether managers use much longer timeouts, so that a busy host does not make a node look dead. */
@@ -363,7 +361,7 @@ export class FakeKubelet {
     const volume = this.#volumeOf(await this.#api.get<KubeObject>(this.#path("persistentvolumeclaims", claim ?? "")));
     const identity = this.#identities.get(volume);
     const zone = labels?.["pika.io/zone"] ?? "";
-    const load = () => ({ storage: this.storageOf(pod), ...this.load(this.#nodes.get(name)?.node.agent.current()) });
+    const load = () => this.load(this.#nodes.get(name)?.node.agent.current());
     const variable = pod.spec.containers?.[0]?.env?.find((one) => one.name === "PIKA_MACHINE");
     const machine = variable?.valueFrom?.fieldRef?.fieldPath === "spec.nodeName" ? this.machineOf(name) : undefined;
     const given = { name, zone, machine, secret: running, load, holdsCopies: () => this.holdsCopies, ...identity };
