@@ -22,13 +22,13 @@ export async function writeVisits(redis: Redis): Promise<void> {
   await Promise.all(VISITS.map((key) => redis.set(key, "first", "PXAT", KEPT_ENTRY_MS)));
 }
 
+/** The nodes must flush before they are killed, because a replay without stubs would replace the entries. */
 export async function postponeVisits(redis: Redis): Promise<void> {
   for (const keys of FILLERS) {
     await Promise.all(keys.map((key) => redis.del(key)));
     await setTimeout(BATCH_PAUSE_MS);
   }
   await Promise.all(VISITS.map((key) => redis.set(key, "second", "PXAT", VISIT_END_MS)));
-  await redis.save();
 }
 
 /** What DBSIZE must reach at a later time, once the node has removed the expired keys. */
