@@ -11,7 +11,13 @@ With --check, the exit code is ${CHECK_CODES.served} if every slot is served, an
 It is ${CHECK_CODES.unknown} if that is not known: the cluster or table is not found, no manager answers, or the manager was just elected.`;
 
 /** Returns the exit code of `--check` for the status of a cluster or of one table. */
-export function checkSlots({ slots, isSettling }: Pick<StatusReply, "slots" | "isSettling">): CheckCode {
+export function checkSlots({
+  slots,
+  isSettling,
+  findings,
+}: Pick<StatusReply, "slots" | "isSettling" | "findings">): CheckCode {
   if (isSettling) return CHECK_CODES.unknown;
-  return slots.withLeader < slots.total ? CHECK_CODES.unserved : CHECK_CODES.served;
+  // A running leader that gets no lease from a manager in doubt still counts in `withLeader`.
+  const isWaiting = findings.some(({ reason }) => reason === "NoFailoverCandidate");
+  return isWaiting || slots.withLeader < slots.total ? CHECK_CODES.unserved : CHECK_CODES.served;
 }

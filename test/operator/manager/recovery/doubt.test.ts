@@ -1,6 +1,8 @@
 /** Tests what a manager does while it has heard too few nodes since its election, and how a user ends that. */
 
 import { expect, test } from "vitest";
+import { statusReplySchema } from "../../../../node/meta/api/manager-api.ts";
+import { CHECK_CODES, checkSlots } from "../../../../operator/cli/status/check.ts";
 import { describeFinding } from "../../../../operator/diagnosis/finding.ts";
 import { ASYNCHRONOUS, registerRequest } from "../../../support/managers/cluster-states.ts";
 import { ScriptedNodes } from "../../../support/managers/scripted-nodes.ts";
@@ -29,6 +31,15 @@ test.each([{}, ASYNCHRONOUS])("changes no slot and gives no lease until the othe
   play.node(0).pulse = "running";
   await play.pass(50);
   expect([grantOf(play), notesOf(play)]).toEqual([600, ""]);
+});
+
+test("fails the status check even if the running node leads every slot", async () => {
+  const play = await ScriptedNodes.start(2, { slots: 2, leaders: "Together" });
+  play.node(1).pulse = "gone";
+  await play.elect();
+  await play.pass(8000);
+  const status = statusReplySchema.parse(await play.get("/v1/status"));
+  expect([status.slots.withLeader, checkSlots(status)]).toEqual([2, CHECK_CODES.unserved]);
 });
 
 test("sends a topology only to callers that have none, and wakes the others when the doubt ends", async () => {
