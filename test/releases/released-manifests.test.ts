@@ -6,8 +6,8 @@ import { readManifest } from "../../operator/api/v1alpha1/manifest.ts";
 import { planLocalCluster } from "../../operator/cli/local/plan.ts";
 import { releasePath, releasesWith } from "./releases.ts";
 
-/** These example files contain no PikaCluster or PikaTable. */
-const FOREIGN = ["import-job.yaml", "external-secrets.yaml"];
+/** These example files have objects of other kinds, so only Kubernetes reads them. */
+const FOREIGN = ["import-job.yaml", "external-secrets.yaml", "team.yaml"];
 
 const examples = releasesWith("examples").flatMap((release) => {
   const folder = releasePath(release, "examples");

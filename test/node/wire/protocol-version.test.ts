@@ -16,5 +16,5 @@ it("chooseVersion returns the newest common protocol version, or undefined", () 
 });
 
 it("the supported protocol versions are those of the previous release and of this one", () => {
-  expect([OLDEST_PROTOCOL_VERSION, NEWEST_PROTOCOL_VERSION]).toEqual([11, 12]);
+  expect([OLDEST_PROTOCOL_VERSION, NEWEST_PROTOCOL_VERSION]).toEqual([12, 13]);
 });

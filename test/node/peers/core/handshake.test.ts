@@ -98,8 +98,8 @@ describe("the peer handshake", () => {
     const nonces = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)] as const;
     const { said } = talk(dialer({ nonce: nonces[0] }), acceptor({ nonce: nonces[1] }));
     expect(said.slice(2).map(({ payload }) => payload.toString("hex"))).toEqual([
-      "45b37e6a0fd905ed4fdd60f6c811105bad39d5797a2b7345e8222773729c0ad1",
-      "5e37695f2e3b5e6ca18015c7353e9226831c369913d076e176fbc61a882e45ea",
+      "86b4f211b1d2fcaeae433d3731e215f19bc5275e7c1a1b93a5abcd8109a2f5af",
+      "d8a0d0d05f2332cd4e651e96e46f9dae5bc053476b664bc6bb66f0d089e892aa",
     ]);
   });
 
@@ -128,7 +128,7 @@ describe("the peer handshake", () => {
       payload.writeUInt16BE(newest, 6);
       return { type: 1, payload };
     });
-    const text = expect.stringContaining(`11 to 12, and the dialer ${oldest} to ${newest}: upgrade the older one`);
+    const text = expect.stringContaining(`12 to 13, and the dialer ${oldest} to ${newest}: upgrade the older one`);
     expect(b).toMatchObject({ kind: "close", failure: "version", text });
     expect(a).toMatchObject({ kind: "close", failure: "version", text });
   });

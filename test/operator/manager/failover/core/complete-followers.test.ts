@@ -1,6 +1,6 @@
 /**
  * Tests a cluster that has restarted without node 0. No follower has been in sync with node 0 since the follower started.
- * The level is held, so its slots have in-sync sets only where a test marks them.
+ * Its table is asynchronous, so its slots have in-sync sets only where a test marks them.
  */
 
 import { describe, expect, test } from "vitest";
@@ -25,7 +25,14 @@ import type { LossView } from "../../../../../operator/manager/failover/core/los
 import { markReplicas, withOnlyMember } from "../../../../../operator/manager/in-sync/core/set-marks.ts";
 import { retireNode } from "../../../../../operator/manager/moves/core/node-steps.ts";
 import { adoptTopology } from "../../../../../operator/manager/recovery/core/adopt-topology.ts";
-import { clusterWith, planContext, registerRequest, withTable } from "../../../../support/managers/cluster-states.ts";
+import {
+  ASYNCHRONOUS,
+  clusterWith,
+  planContext,
+  registerRequest,
+  withMinInSyncOnly,
+  withTable,
+} from "../../../../support/managers/cluster-states.ts";
 import { nodeIdOf } from "../../../../support/topology-arbitrary.ts";
 
 const ABSENT = nodeIdOf(0);
@@ -46,7 +53,9 @@ function setUp({ table, evidence, suspect, down, isSettled = true, change = (sta
   const leased = planLeases(withLevel(clusterWith(["", "", ""]), MIN_FEATURE_LEVEL), {
     reportOf: () => undefined,
   } as never);
-  const state = change(planState(withTable(leased, "t", { slots: 6, replicas: 2, ...table }), planContext()));
+  const { minInSyncReplicas, ...spec } = { slots: 6, replicas: 2, ...ASYNCHRONOUS, ...table };
+  const placed = planState(withTable(leased, "t", spec), planContext());
+  const state = change(minInSyncReplicas ? withMinInSyncOnly(placed, minInSyncReplicas) : placed);
   const slots = findSlots(state, () => true).map(({ slot }) => slot);
   const isAlive = (node: NodeId) => node !== ABSENT && node !== nodeIdOf(down ?? 0);
   const reportOf = (node: NodeId): NodeReport | undefined => {
