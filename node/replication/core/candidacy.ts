@@ -89,10 +89,12 @@ export function decideCandidacy(view: CandidateView): CandidateStep {
     }
     if (!others.every(({ standing }) => hasLog(standing) || standing?.kind === "copying")) return WAIT;
   } else if (others.some(({ standing, isAwaited }) => isAwaited && !isFinal(standing))) return WAIT;
-  if (!hasHeardEnough(view)) return WAIT;
+  const isEnough = hasHeardEnough(view);
+  if (!isEnough && !awaitsOnlyCopies(view)) return WAIT;
   if ((findMore(view, () => true)?.last.term ?? 0) >= term) return { kind: "yield" };
   const best = findMore(view, (other, last) => mayFetch(view, other, last));
   if (best !== undefined) return { kind: "fetch", node: best.node };
+  if (!isEnough) return WAIT;
   return seenTerm >= term ? { kind: "yield" } : { kind: "lead" };
 }
 
@@ -116,6 +118,14 @@ export function needsEveryLog(view: CandidateView): boolean {
 /** Whether the replica has said where its log ends, or that it has none. */
 export function isHeard({ standing }: Pick<OtherReplica, "standing">): boolean {
   return hasLog(standing) || standing?.kind === "absent";
+}
+
+/**
+ * Whether the candidate should fetch from the replicas that it has heard, although it must still hear others.
+ * A torn replica answers `copying` for as long as the candidate is so far behind that it would need a snapshot.
+ */
+function awaitsOnlyCopies(view: CandidateView): boolean {
+  return needsEveryLog(view) && view.others.every((other) => isHeard(other) || other.standing?.kind === "copying");
 }
 
 function hasSet({ isSetMember, others }: CandidateView): boolean {

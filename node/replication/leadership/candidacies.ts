@@ -82,6 +82,8 @@ interface Other {
   askedTerm: number;
   askedMs: number;
   isGivenUp: boolean;
+  /** Whether the last fetch from this replica has stalled. */
+  hasFailed: boolean;
 }
 
 interface Candidate extends CandidacyRequest {
@@ -159,7 +161,7 @@ export class Candidacies {
     const waits: RestoreWait[] = [];
     for (const candidate of this.#candidates.values()) {
       if (nowMs < candidate.untilMs || !needsEveryLog(this.#viewOf(candidate))) continue;
-      const nodes = candidate.others.flatMap((other) => (isHeard(other) ? [] : other.node));
+      const nodes = candidate.others.flatMap((other) => (isHeard(other) && !other.hasFailed ? [] : other.node));
       if (nodes.length > 0) waits.push([candidate.log.replica, nodes]);
     }
     return waits;
@@ -229,6 +231,7 @@ export class Candidacies {
         askedTerm: 0,
         askedMs: Number.NEGATIVE_INFINITY,
         isGivenUp: false,
+        hasFailed: false,
       })),
       // Wait for unconnected nodes only during the first WAIT_MS after startup, while links are still opening.
       // Later, such a node is known to be down, and the failover that chose this replica has already compared the log positions.
@@ -334,7 +337,11 @@ export class Candidacies {
     const { log, term, needsAll } = candidate;
     const isNew = other.askedMs === Number.NEGATIVE_INFINITY || other.askedTerm !== term;
     const kind = other.standing?.kind;
-    const decidesNothing = kind === "leading" || kind === "refusing" || (needsAll && kind === "absent");
+    const decidesNothing =
+      kind === "leading" ||
+      kind === "refusing" ||
+      (needsAll && kind === "absent") ||
+      (kind === "copying" && needsEveryLog(this.#viewOf(candidate)));
     if (!isNew && !(decidesNothing && nowMs >= other.askedMs + ASK_AGAIN_MS)) return;
     if (!this.#deps.positions.isLinked(other.node)) return;
     if (other.askedTerm !== term) other.standing = undefined;
@@ -381,6 +388,7 @@ export class Candidacies {
     fetch.index = log.last.index;
     const isAtDeadEnd = this.#deps.follower.gate.isAtDeadEnd(stream);
     if (!isInSync && !isAtDeadEnd && nowMs < fetch.stalledSinceMs + WAIT_MS) return;
+    fetch.other.hasFailed = !isInSync && !isAtDeadEnd;
     // At a dead end, the next entry belongs to a transaction whose other part is lost.
     // No later entry can be appended, so give up on this source.
     if (isAtDeadEnd) fetch.other.isGivenUp = true;

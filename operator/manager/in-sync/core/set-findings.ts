@@ -60,10 +60,14 @@ function explain(
   const holders = missing.map((one) => `${nameOf(one)}${isRetired(state, one) ? " (retired)" : ""}`);
   const name = nameOf(node);
   const force = `run \`pika failover ${isRetired(state, node) ? node : `${name} --to ${name}`} --accept-data-loss\``;
+  const isRunning = missing.every((one) => isRetired(state, one) || view.isAlive(one));
+  const first = isRunning
+    ? `check the disk space and log of ${name}, which cannot fetch from ${joinNames(down)}`
+    : `bring ${joinNames(down)} back`;
   return makeFinding("NoFailoverCandidate", {
     title: down.length > 0 ? `Slots of ${name} wait for ${joinNames(down)}` : `Slots of ${name} may have lost writes`,
     text: `${countOf(slots.length, "slot")} of ${name} cannot be served, because ${unheard.length > 0 ? "a volume was restored, and " : ""}the last writes may exist only on ${holders.join(", ")}`,
-    remedy: down.length > 0 ? `bring ${joinNames(down)} back, or ${force}` : `to go on without those writes, ${force}`,
+    remedy: down.length > 0 ? `${first}, or ${force}` : `to go on without those writes, ${force}`,
     nodes: [...new Set([name, ...down])],
     tables: [...new Set(slots.flatMap(({ table }) => state.tables.get(table)?.table.name ?? []))],
     slots: slots.length,

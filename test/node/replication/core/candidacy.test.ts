@@ -258,6 +258,12 @@ describe("after the restore of a volume", () => {
   it.each<[string, Partial<CandidateView>, OtherReplica[], object]>([
     ["the only member waits for a replica that is out", restored, [later, silent], WAIT],
     ["it waits for one that is copying", restored, [other(standing(4, 8, { kind: "copying" }))], WAIT],
+    [
+      "it first fetches from another one",
+      restored,
+      [later, other(standing(4, 9, { kind: "copying" }), { node: B })],
+      FETCH,
+    ],
     ["it fetches a later term's log from a replica that is out", restored, [later, member("suspect")], FETCH],
     ["a member that is not suspect is enough", restored, [member("standing"), { ...silent, node: A }], LEAD],
     ["a user ends the wait by accepting data loss", { ...restored, acceptsLoss: true }, [silent], LEAD],
