@@ -298,6 +298,7 @@ export class ManagerAgent implements Service, TopologySource {
       positions,
       load: report.load(),
       ...report.moves?.(isFull),
+      ...(report.isRestored?.() && { isRestored: true }),
       ...report.blockedReplicas?.(),
       ...report.completeReplicas?.(),
       ...report.startAwaitedSyncs?.(),

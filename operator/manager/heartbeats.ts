@@ -18,6 +18,8 @@ import { ReplicaHistories } from "./failover/replica-histories.ts";
 
 export interface NodeObservation extends NodeReport {
   readonly knownEpoch: number;
+  /** Whether the node's process has reported a restored volume, even if its replicas have caught up since. */
+  readonly wasRestored?: boolean | undefined;
   readonly isReady: boolean;
   readonly load: NodeLoad | undefined;
   readonly secretIds: readonly string[] | undefined;
@@ -63,7 +65,13 @@ export class HeartbeatBook {
   /** Records a node's registration, and discards the reports of its previous process. */
   register(
     node: NodeId,
-    start: { startId: string; positions: readonly ReplicaPosition[]; knownEpoch: number; nowMs: number },
+    start: {
+      startId: string;
+      positions: readonly ReplicaPosition[];
+      knownEpoch: number;
+      isRestored?: boolean | undefined;
+      nowMs: number;
+    },
   ): void {
     const known = this.#entries.get(node);
     // Ignore a delayed duplicate of the registration.
@@ -75,6 +83,7 @@ export class HeartbeatBook {
       startId: start.startId,
       lastHeardMs: start.nowMs,
       knownEpoch: start.knownEpoch,
+      wasRestored: start.isRestored,
       isReady: false,
       load: undefined,
       peers: [],
@@ -112,6 +121,7 @@ export class HeartbeatBook {
       sequence: request.sequence,
       lastHeardMs: nowMs,
       knownEpoch: request.knownEpoch,
+      wasRestored: request.isRestored || (isSameStart && before.wasRestored),
       isReady: request.isReady,
       load: request.load,
       peers: request.peers,

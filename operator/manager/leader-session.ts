@@ -488,7 +488,7 @@ export class LeaderSession {
         const replaced = this.replacer.plan(state, isSettled);
         if (replaced !== state) return replaced;
         const confirmed = isSettled ? this.readOnly.plan(state, clock.wallMs()) : state;
-        const raised = markProtected(this.#level.raise(confirmed, startMs));
+        const raised = markProtected(this.#level.raise(this.doubt.plan(confirmed), startMs));
         const located = this.mover.machines.record(this.backups.plan(raised));
         const elected = this.consensus.plan(state, this.restarts.release(state, located), isSettled);
         const led = this.leadership.plan(elected, isSettled);

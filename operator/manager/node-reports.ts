@@ -118,13 +118,13 @@ export class NodeReports {
       const settled = verdict as RegistrationVerdict;
       if (settled.kind === "refused") return fault(settled.code, settled.message);
       const nowMs = clock.monotonicMs();
-      const { startId, replicas, knownEpoch } = request;
+      const { startId, replicas, knownEpoch, isRestored } = request;
       const { slots } = judgeLeading(this.#deps.loaded(), request.nodeId, observed);
       this.#compare(request, nowMs);
       shown.forget(request.nodeId);
       mover.machines.note(request);
       pauses.registered(request.nodeId, { startId, slots });
-      heartbeats.register(request.nodeId, { startId, positions: replicas, knownEpoch, nowMs });
+      heartbeats.register(request.nodeId, { startId, positions: replicas, knownEpoch, isRestored, nowMs });
       if (isNewStart) await leadership.noteStart(request);
       await this.#deps.requestPlan();
     }

@@ -294,6 +294,8 @@ export const heartbeatRequestSchema = z.object({
   backlogs: z.array(replayBacklogSchema).max(MAX_POSITIONS).optional(),
   /** Replicas that cannot lead, because the term that a manager gave them is already in use. */
   usedTerms: z.array(usedTermSchema).max(MAX_POSITIONS).optional(),
+  /** As in the registration, which a later manager has not seen. */
+  isRestored: z.boolean().optional(),
   /** Replicas that cannot lead, because a volume was restored and other replicas may have the later writes. */
   restoreWaits: z.array(restoreWaitSchema).max(MAX_POSITIONS).optional(),
   /** The load of each slot that the node leads, except empty idle slots. Sent with every full report, and every few seconds. */

@@ -115,6 +115,8 @@ export interface Settings {
   readonly loadMarks?: LoadMark[] | undefined;
   /** Set while the metadata is being rebuilt: the store was found empty, and the nodes' topology is not stored yet (rebuild.ts). */
   readonly isRebuilding?: true | undefined;
+  /** Set from the merge of a node's later topology until a manager has heard enough nodes (recovery/doubt.ts). */
+  readonly isMergeInDoubt?: true | undefined;
 }
 
 /** Identifies one piece of desired state: the cluster's spec, a table's spec, or whether a node is drained. */

@@ -48,6 +48,7 @@ export class Continuity {
   /** Whether this process has run without a restore since a leader listed it. `state` must be as it was read. */
   isUnbroken(state: ClusterState): boolean {
     const { selfId, election } = this.#deps;
+    if (state.settings.isMergeInDoubt) return false;
     return this.#stored?.includes(selfId) === true && !isUnknownEpoch(state, election.highestEpoch);
   }
 

@@ -14,7 +14,7 @@ import { type ClusterState, memberIds } from "../core/cluster-state.ts";
 import type { HeartbeatBook } from "../heartbeats.ts";
 import type { Liveness } from "../liveness.ts";
 import { isUnknownEpoch } from "./core/adopt-topology.ts";
-import { explainAwaited, hasNodeAhead, listAwaited } from "./core/awaited-nodes.ts";
+import { explainAwaited, type Hearing, hasNodeAhead, listAwaited } from "./core/awaited-nodes.ts";
 
 export interface DoubtDeps {
   readonly logger: Logger;
@@ -66,10 +66,17 @@ export class Doubt {
     return true;
   }
 
-  /** Starts the doubt again. Call this before the merge of a node's topology of `foundEpoch` is committed. */
-  renew(foundEpoch: number): void {
+  /** Starts the doubt again after the merge of a node's topology of `foundEpoch`. Returns the state to commit. */
+  renew(merged: ClusterState, foundEpoch: number): ClusterState {
     this.#hasEnded = false;
     this.#foundEpoch = foundEpoch;
+    return { ...merged, settings: { ...merged.settings, isMergeInDoubt: true } };
+  }
+
+  /** Removes the mark of a merge once the doubt has ended. */
+  plan(state: ClusterState): ClusterState {
+    const { isMergeInDoubt, ...settings } = state.settings;
+    return isMergeInDoubt && this.#hasEnded ? { ...state, settings } : state;
   }
 
   /** Says which nodes the manager waits for, and how to end the wait. Undefined if it waits for none. */
@@ -79,8 +86,11 @@ export class Doubt {
     return awaited.length === 0 ? undefined : explainAwaited(state, { awaited, running });
   }
 
-  get #hearing() {
+  get #hearing(): Hearing {
     const { heartbeats } = this.#deps;
-    return { knownEpochOf: (node: NodeId) => heartbeats.of(node)?.knownEpoch, hasMerged: this.#foundEpoch > 0 };
+    return {
+      knownEpochOf: (node) => heartbeats.of(node)?.knownEpoch,
+      wasRestored: (node) => heartbeats.of(node)?.wasRestored === true,
+    };
   }
 }

@@ -163,8 +163,7 @@ export class FoundTopologies {
       });
       tooLarge = isTooLarge(next);
       if (tooLarge || next === current) return current;
-      doubt.renew(found.epoch);
-      return next;
+      return doubt.renew(next, found.epoch);
     });
     if (tooLarge) {
       const text = `adopting this topology would result in more than ${MAX_TABLES} tables or ${MAX_NODES} nodes`;

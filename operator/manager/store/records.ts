@@ -50,6 +50,7 @@ const RECORDS = {
     credentialsEpoch: countSchema.optional(),
     leases: leaseRulesSchema.optional(),
     isRebuilding: z.literal(true).optional(),
+    isMergeInDoubt: z.literal(true).optional(),
     loadMarks: z.array(loadMarkSchema).optional(),
     moves: z
       .object({

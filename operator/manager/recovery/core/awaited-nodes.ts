@@ -5,7 +5,7 @@
  * Rules
  * 1. A slot that has one replica, or whose replicas' nodes have all reported, cannot have changed unnoticed.
  * 2. Any other slot needs more than half of the lease voters. A failover needs promises from at least half of the voters,
- *    so one of those that promised has then reported its later topology.
+ *    so one of those that promised has then reported its later topology. A voter on a restored volume does not count.
  * 3. A node that has a later topology is awaited until that is merged, however many others have reported.
  * 4. A merged topology can end in the middle of a failover or hand-over. The nodes that may have taken over are then awaited too.
  */
@@ -24,8 +24,8 @@ import { isUnknownEpoch } from "./adopt-topology.ts";
 export interface Hearing {
   /** Returns the epoch of the node's topology, or undefined if the node has not reported to this manager. */
   readonly knownEpochOf: (node: NodeId) => number | undefined;
-  /** Whether this manager has merged a node's later topology, which proves a restore. */
-  readonly hasMerged: boolean;
+  /** Whether the node has started on a restored volume, and so may have forgotten a failover. */
+  readonly wasRestored: (node: NodeId) => boolean;
 }
 
 /** Returns the members whose reports could show that the metadata name the wrong leaders. Empty if the metadata can be trusted. */
@@ -41,8 +41,9 @@ export function listAwaited(state: ClusterState, hearing: Hearing): NodeId[] {
   if (unheard.length === 0 || !state.assignments.values().some((slots) => slots.some(mayHaveChanged))) return [];
   // The voters stay the same during the doubt, so a node that has replaced its disk does not count for its former self.
   const voters = state.settings.leases?.granters ?? members;
-  if (2 * voters.filter(isHeard).length <= voters.length || hasNodeAhead(state, hearing)) return unheard;
-  if (!hearing.hasMerged) return [];
+  const witnesses = voters.filter((node) => isHeard(node) && !hearing.wasRestored(node));
+  if (2 * witnesses.length <= voters.length || hasNodeAhead(state, hearing)) return unheard;
+  if (!state.settings.isMergeInDoubt) return [];
   const successors = new Set(findSlots(state, needsLease).flatMap(({ slot }) => listSuccessors(state, slot)));
   return unheard.filter((node) => successors.has(node));
 }

@@ -86,3 +86,14 @@ test.each([0, 1])("a failover of node %d that accepts data loss ends the doubt",
   await play.pass(2000);
   expect([grantOf(play), play.leads, notesOf(play)]).toEqual([600, [0, 2], ""]);
 });
+
+test("the mark of a merge outlasts its manager, and goes when the doubt ends", async () => {
+  const play = await startInDoubt();
+  await play.session.change((state) => play.session.doubt.renew(state, state.epoch));
+  await play.elect();
+  await play.pass(8000);
+  expect(play.state.settings.isMergeInDoubt).toBe(true);
+  play.node(0).pulse = "running";
+  await play.pass(2000);
+  expect([grantOf(play), play.state.settings.isMergeInDoubt]).toEqual([600, undefined]);
+});

@@ -18,7 +18,7 @@ export const RESTORE_MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "ignore-unfinished-failover": {
     file: AWAITED_NODES,
-    edits: [["if (!hearing.hasMerged) return [];", "return [];"]],
+    edits: [["if (!state.settings.isMergeInDoubt) return [];", "return [];"]],
     ...UNSAFE,
   },
   "send-doubted-topology": {

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { expect, test } from "vitest";
-import { replicaId, tableId } from "../../../../../node/meta/ids.ts";
+import { type NodeId, replicaId, tableId } from "../../../../../node/meta/ids.ts";
 import { countNeededPromises } from "../../../../../node/meta/lease-rules.ts";
 import type { SlotAssignment } from "../../../../../node/meta/topology/topology.ts";
 import { type ClusterState, memberIds } from "../../../../../operator/manager/core/cluster-state.ts";
@@ -28,9 +28,15 @@ function subsetsOf(size: number): number[][] {
 }
 
 /** @param ahead the nodes that have a topology which the metadata lack. */
-function awaitedOf(state: ClusterState, heard: number[], { ahead = [] as number[], hasMerged = false } = {}) {
+function awaitedOf(
+  state: ClusterState,
+  heard: number[],
+  { ahead = [] as number[], hasMerged = false, restored = [] as number[] } = {},
+) {
   const epochs = new Map(heard.map((number) => [nodeIdOf(number), EPOCH + Number(ahead.includes(number))]));
-  return listAwaited(state, { knownEpochOf: (node) => epochs.get(node), hasMerged });
+  const settings = { ...state.settings, isMergeInDoubt: hasMerged || undefined };
+  const wasRestored = (node: NodeId) => restored.map(nodeIdOf).includes(node);
+  return listAwaited({ ...state, settings }, { knownEpochOf: (node) => epochs.get(node), wasRestored });
 }
 
 test.each(SIZES)("no set of reports hides a failover that the lease rules allow among %d nodes", (size) => {
@@ -65,4 +71,10 @@ test.each([
   expect(awaitedOf(state, [1, 2], { hasMerged: true })).toEqual([]);
   expect(awaitedOf(state, [0, 2])).toEqual([]);
   expect(awaitedOf(clusterOf(3), [0, 2], { hasMerged: true })).toEqual([]);
+});
+
+test("a node on a restored volume makes no majority", () => {
+  expect(awaitedOf(clusterOf(3), [0, 2], { restored: [2] })).toEqual([nodeIdOf(1)]);
+  expect(awaitedOf(clusterOf(3), [0, 1, 2], { restored: [2] })).toEqual([]);
+  expect(awaitedOf(clusterOf(5), [0, 2, 3, 4], { restored: [2] })).toEqual([]);
 });
