@@ -28,7 +28,10 @@ export interface PassDeps {
   readonly copier: Pick<KeyCopier, "copy" | "compare" | "isInTarget" | "sentBytes">;
   readonly patience: Patience;
   readonly target: Server;
-  readonly syncs: Pick<TargetSyncs, "syncWritesOf" | "readHistory" | "takeNotices">;
+  readonly syncs: Pick<
+    TargetSyncs,
+    "syncWritesOf" | "readHistory" | "isHistoryHidden" | "noteUnchecked" | "takeNotices"
+  >;
   /** If set, it runs before the check pass, which then compares every key. */
   readonly beforeFullCheck?: (() => Promise<void>) | undefined;
 }
@@ -91,6 +94,7 @@ export class Passes {
     const { clock, target, patience, syncs } = this.#deps;
     let isCheckInDoubt = false;
     this.#history = await patience.insist(() => syncs.readHistory());
+    if (this.#isReplacing && (await patience.insist(() => syncs.isHistoryHidden()))) this.#unverified = undefined;
     if (this.position.pass === "check") await this.#beginCheck();
     for (let repeatsLeft = MAX_REPEATS; ;) {
       const { interruptionCount } = target;
@@ -110,7 +114,10 @@ export class Passes {
       if (this.position.pass === "check") {
         // The keys that this pass has copied were not synced when it checked them.
         const hasLateKeys = this.position.late > this.#syncedLateCount;
-        if (hasLateKeys && !(await this.#sync()) && repeatsLeft > 0) isCheckInDoubt = true;
+        if (hasLateKeys && !(await this.#sync())) {
+          if (repeatsLeft > 0) isCheckInDoubt = true;
+          else syncs.noteUnchecked();
+        }
         if (!isCheckInDoubt) return;
         repeatsLeft--;
       }

@@ -18,7 +18,7 @@ export interface Writer {
 }
 
 export class TargetSyncs {
-  /** Not made if the target is an asynchronous table whose user may not run WAITAOF. */
+  /** Not made if the target is an asynchronous table whose user may not run WAITAOF, or after `noteUnchecked`. */
   check: Check = PASSED;
   readonly #observer: Server;
   readonly #facts: ServerFacts;
@@ -53,6 +53,16 @@ export class TargetSyncs {
   /** Whether the target is a table that cannot be synced, because its user lacks a permission. */
   async isRefused(): Promise<boolean> {
     return (await this.#table?.isRefused()) === true;
+  }
+
+  /** Whether the target is a table that does not show its failovers to this user. */
+  async isHistoryHidden(): Promise<boolean> {
+    return (await this.#table?.isHistoryHidden()) === true;
+  }
+
+  /** Records that the target may have lost writes that the import will not check again. */
+  noteUnchecked(): void {
+    this.check = notMade("whether the target has kept the last keys, because it kept failing over; import again");
   }
 
   /** Returns a text that changes whenever the target may have lost writes. */

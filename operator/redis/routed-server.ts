@@ -64,6 +64,8 @@ export class RoutedServer extends Server {
   isGated = false;
   /** WAIT is skipped until this time on the monotonic clock. Infinity if the table has only one node. */
   noWaitUntilMs = 0;
+  /** Set by a writer that has accepted a write which no follower has confirmed. A failover may lose that write. */
+  hasUnconfirmedWrites = false;
   /** The key ranges of a Range table, as last read by `survey`. Undefined for other tables. */
   ranges: KeyRanges | undefined;
   /** True if the server refused PKCLUSTER RANGES with NOPERM. In that case `ranges` is undefined even for a Range table. */

@@ -3,7 +3,8 @@
  * Afterwards neither a power cut of every machine nor an automatic failover loses them:
  * - A synchronous or consistent table guarantees that by its mode.
  * - In an asynchronous table, the leaders and their followers must sync. A follower that has not even received the writes after
- *   SYNC_WAIT_MS is left out. It is then beyond the loss window, and cannot take over until it has caught up.
+ *   SYNC_WAIT_MS is left out. With the default detection time, it is then beyond the loss window until it has caught up.
+ *   WAITAOF reports only its worst slot. So while some slots lack a follower, the others get all of SYNC_WAIT_MS.
  *
  * A sync does not show whether the table has lost writes before it. The caller must check that afterwards.
  */
@@ -19,8 +20,7 @@ export const SYNC_WAIT_MS = 10_000;
 const FOLLOWER_WAIT_MS = 1000;
 /** More followers than a slot can have. */
 const ALL_FOLLOWERS = 1000;
-const LEFT_OUT =
-  "warning: a follower of the target lacks the last writes, and cannot take over until it has them: is one of its nodes down?";
+const LEFT_OUT = "warning: a follower of the target lacks the last writes: is one of its nodes down?";
 
 interface TableState {
   readonly epoch: string;
@@ -28,13 +28,15 @@ interface TableState {
   readonly isDurable: boolean;
   /** The lowest number of followers that a slot has. Undefined if the user may not run CLUSTER INFO. */
   readonly followerCount: number | undefined;
+  /** The highest number. It exceeds the lowest while a node is being replaced, for example. */
+  readonly mostFollowerCount: number | undefined;
 }
 
 export class TableSyncs {
   readonly #ask: Ask;
   readonly #warn: (line: string) => void;
-  /** Set once a follower was left out, so that later syncs do not wait for it again. */
-  #upCount = ALL_FOLLOWERS;
+  /** Set once a follower was left out, so that later syncs wait for it only if it has returned. */
+  #hasLeftOut = false;
 
   /** @param ask sends a command on a connection that has never written. Only then does WAITAOF cover the whole table. */
   constructor(ask: Ask, warn: (line: string) => void) {
@@ -48,6 +50,11 @@ export class TableSyncs {
     return isDurable ? "" : epoch;
   }
 
+  /** Whether `readHistory` cannot show a failover, because the user may not run CLUSTER INFO. */
+  async isHistoryHidden(): Promise<boolean> {
+    return (await this.#readState()).followerCount === undefined;
+  }
+
   /** Whether `sync` would return false. */
   async isRefused(): Promise<boolean> {
     return (await unlessRefused(this.#ask(["WAITAOF", 0, 0, 1]))) === undefined && !(await this.#readState()).isDurable;
@@ -58,8 +65,8 @@ export class TableSyncs {
    * @throws OperatingError `Interrupted` if a leader is down, or a sync takes too long.
    */
   async sync(): Promise<boolean> {
-    const { isDurable, followerCount } = await this.#readState();
-    const wanted = isDurable ? 0 : Math.min(this.#upCount, followerCount ?? (await this.#countUp(ALL_FOLLOWERS)));
+    const { isDurable, mostFollowerCount } = await this.#readState();
+    const wanted = isDurable ? 0 : await this.#countWanted(mostFollowerCount);
     const reply = await unlessRefused(this.#ask(["WAITAOF", 1, wanted, SYNC_WAIT_MS]));
     if (reply === undefined) return isDurable;
     const [leaderCount, syncedCount = 0] = itemsOf(reply).map(Number);
@@ -67,11 +74,16 @@ export class TableSyncs {
     if (syncedCount >= wanted) return true;
     if ((await this.#countUp(syncedCount + 1)) > syncedCount)
       throw interrupted("a follower of the target has not synced the last writes to its disk");
-    // A move may have removed the missing follower meanwhile.
+    // The worst slot may have fewer followers than others, or a move may have removed the missing one meanwhile.
     if (syncedCount >= ((await this.#readState()).followerCount ?? wanted)) return true;
-    this.#upCount = syncedCount;
-    this.#warn(LEFT_OUT);
+    if (!this.#hasLeftOut) this.#warn(LEFT_OUT);
+    this.#hasLeftOut = true;
     return true;
+  }
+
+  async #countWanted(knownCount: number | undefined): Promise<number> {
+    if (knownCount === undefined) return await this.#countUp(ALL_FOLLOWERS);
+    return this.#hasLeftOut ? Math.min(knownCount, await this.#countUp(knownCount)) : knownCount;
   }
 
   /** Waits briefly for `wanted` followers to have their leaders' logs, and returns how many do. */
@@ -82,11 +94,13 @@ export class TableSyncs {
   async #readState(): Promise<TableState> {
     const text = await unlessRefused(askCluster((command) => this.#ask([command, "INFO"])));
     const info = parseInfoFields(String(text ?? ""));
-    const followers = info.get("pika_followers");
+    const followerCount = info.has("pika_followers") ? Number(info.get("pika_followers")) : undefined;
     return {
       epoch: info.get("cluster_current_epoch") ?? "",
       isDurable: info.get("pika_durable_writes") === "1",
-      followerCount: followers === undefined ? undefined : Number(followers),
+      followerCount,
+      mostFollowerCount:
+        followerCount === undefined ? undefined : Math.max(followerCount, Number(info.get("pika_most_followers") ?? 0)),
     };
   }
 }

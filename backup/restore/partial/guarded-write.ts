@@ -110,7 +110,9 @@ export class GuardedWrite<Write extends KeyWrite> {
     });
     this.#sent = { kind: "done", written, results: lastReplies };
     const hasReceipt = receipt !== undefined && !isError(replies[0]);
-    return isConfirmed || !hasReceipt ? this.#sent : undefined;
+    if (!isConfirmed && hasReceipt) return undefined;
+    lane.target.hasUnconfirmedWrites ||= !isConfirmed;
+    return this.#sent;
   }
 
   async #settle(): Promise<GuardedOutcome<Write>> {
@@ -124,12 +126,13 @@ export class GuardedWrite<Write extends KeyWrite> {
       ["EXPIRE", name, seconds],
     ];
     const lane = this.#lane;
-    const results = await lane.replicate(
+    const { results, isConfirmed } = await lane.confirm(
       lane.target.leaderOf(name),
       { writes, reads: [["GET", name]], mustSync: true },
       database,
     );
     if (results.some(isError)) return { kind: "unknown" };
+    lane.target.hasUnconfirmedWrites ||= !isConfirmed;
     return String(repliesOf(results).at(-1)) === "1" ? this.#sent : { kind: "cancelled" };
   }
 }

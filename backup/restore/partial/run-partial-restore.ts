@@ -13,6 +13,7 @@ import type { RestoreRequest } from "../../../operator/cli/backup/restore-verb.t
 import { type ImportDeps, Patience } from "../../../operator/redis/patience.ts";
 import { type Lane, RoutedServer } from "../../../operator/redis/routed-server.ts";
 import { unlessRefused } from "../../../operator/redis/server.ts";
+import { TableSyncs } from "../../../operator/redis/table-syncs.ts";
 import { formatKeys, formatNumber } from "../../../operator/redis/writer/progress.ts";
 import { RoomWatch } from "../../../operator/redis/writer/target-room.ts";
 import { isWorkKey } from "../../../operator/redis/writer/work-keys.ts";
@@ -98,6 +99,7 @@ class PartialRestore {
     const { dryRun } = this.#request;
     const target = this.#target;
     if (target !== undefined) await this.#patience.insist(() => inspect(target));
+    const history = await this.#readHistory();
     const source = await this.#source.open(undefined, target?.lane.target);
     const hideProgress = this.#status.progress.show(output);
     let expiredFieldCount: number;
@@ -117,7 +119,18 @@ class PartialRestore {
       output.line(`${fields} expired since that moment (--expiries shift or drop restores them)`);
     }
     if (dryRun) output.line("dry run: nothing was written");
-    await this.#judge(source.plan.moment.timeMs);
+    await this.#judge(source.plan.moment.timeMs, history);
+  }
+
+  /** Returns a text that changes whenever a failover of the target may have lost writes. */
+  async #readHistory(): Promise<string> {
+    const lane = this.#target?.lane;
+    if (lane === undefined) return "";
+    const syncs = new TableSyncs(
+      (command) => lane.call(lane.target.entry, command),
+      (line) => this.#deps.output.line(line),
+    );
+    return await this.#patience.insist(() => lane.attempt(() => syncs.readHistory()));
   }
 
   /** Deletes the work keys that are left. They expire if that fails. */
@@ -207,7 +220,7 @@ class PartialRestore {
    * @throws OperatingError if a selected key was refused or may have been evicted, or if a pattern matched no key.
    * Expired keys are not an error.
    */
-  async #judge(timeMs: number): Promise<void> {
+  async #judge(timeMs: number, history: string): Promise<void> {
     const { match = [], database, dryRun } = this.#request;
     const { missing } = this.#outcomes;
     const { unmatched } = this.#selection;
@@ -220,6 +233,12 @@ class PartialRestore {
     const losses = room === undefined ? [] : await this.#patience.insist(() => room.findLosses());
     for (const loss of losses.length === 0 && room?.isBlind ? [HIDDEN_EVICTIONS] : losses) {
       problems.push(new OperatingError("KeysEvicted", `restored keys may be missing, because ${loss}`));
+    }
+    if (this.#target?.lane.target.hasUnconfirmedWrites && (await this.#readHistory()) !== history) {
+      const cause = "no follower had confirmed them, and the target may have failed over";
+      problems.push(
+        new OperatingError("KeysNotRestored", `restored keys may be missing, because ${cause}; run this command again`),
+      );
     }
     if (unmatched.length > 0) {
       const where = database === undefined ? "the table" : `database ${database}`;

@@ -2,6 +2,7 @@
 
 import { expect, onTestFinished, test, vi } from "vitest";
 import { JOURNAL_KEY } from "../../../backup/restore/journal.ts";
+import { ReplicaWaits } from "../../../node/calls/multi-slot/replica-waits.ts";
 import { SlotTime } from "../../../node/shard/time/slot-time.ts";
 import { failureOf, type RestoreBench, startBench } from "../../support/backup/restore-bench.ts";
 import { LinkedNodes } from "../../support/nodes/linked-nodes.ts";
@@ -40,6 +41,27 @@ test.each([
   await bench.restore({ ...options, targetUrl: `redis://127.0.0.1:${nodes.node(2).port}` });
   const whole = { keyCount: KEYS.length, entryCount: nodes.node(0).entryCount };
   expect(await Promise.all([0, 1].map((index) => nodes.node(index).countAfterPowerCut()))).toEqual([whole, whole]);
+});
+
+test("a partial restore is incomplete if its target may have failed over after writes that no follower confirmed", async () => {
+  const bench = await startFilled();
+  const nodes = await new LinkedNodes().start();
+  onTestFinished(() => nodes.stop());
+  const { wait } = ReplicaWaits.prototype;
+  const spy = vi.spyOn(ReplicaWaits.prototype, "wait").mockImplementation(async function (
+    this: ReplicaWaits,
+    table,
+    asked,
+  ) {
+    if (asked.sync !== undefined || asked.count === 0) return await wait.call(this, table, asked);
+    // The WAIT times out, and the epoch changes meanwhile.
+    await wait.call(this, table, { ...asked, count: 9 });
+    nodes.publish({});
+    return { leaders: 0, followers: 0 };
+  });
+  onTestFinished(() => spy.mockRestore());
+  const restoring = bench.restore({ match: ["key-7"], targetUrl: `redis://127.0.0.1:${nodes.node(0).port}` });
+  expect(await failureOf(restoring)).toMatch(/KeysNotRestored: .*no follower had confirmed them/);
 });
 
 test("a restore opens the table only when its keys and the removal of its journal are on disk", async () => {

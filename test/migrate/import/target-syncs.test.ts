@@ -45,17 +45,21 @@ test.each<[string, (url: string) => Promise<{ readonly result: boolean | string 
   expect([result, ...kept.map(({ keyCount }) => keyCount)]).toEqual([true, KEYS.length, KEYS.length]);
 });
 
-test("an import with --replace finds an overwrite that a failover has lost before the sync", async () => {
-  const [source, target] = [await startSource(), await startTable()];
-  await target.ask("SET", "key-7", "old");
-  let epoch = 1;
-  const url = await startProxy(target, (command) => {
-    if (command.join(" ") === "CLUSTER INFO") return ["ECHO", `cluster_current_epoch:${epoch}\r\npika_followers:0`];
-    return command[0] === "RESTORE" && command[1] === "key-7" && epoch++ === 1 ? ["PING"] : command;
-  });
-  const { result } = await importBetween(source.url, url, { isReplacing: true });
-  expect([result, await target.ask("GET", "key-7")]).toEqual([true, "new"]);
-});
+test.each(["shown", "hidden"])(
+  "an import with --replace finds an overwrite that a %s failover has lost",
+  async (how) => {
+    const [source, target] = [await startSource(), await startTable()];
+    await target.ask("SET", "key-7", "old");
+    let epoch = 1;
+    const url = await startProxy(target, (command) => {
+      if (how === "hidden" && /CLUSTER INFO$/.test(command.join(" "))) return ["UNKNOWN"];
+      if (command.join(" ") === "CLUSTER INFO") return ["ECHO", `cluster_current_epoch:${epoch}\r\npika_followers:0`];
+      return command[0] === "RESTORE" && command[1] === "key-7" && epoch++ === 1 ? ["PING"] : command;
+    });
+    const { result } = await importBetween(source.url, url, { isReplacing: true });
+    expect([result, await target.ask("GET", "key-7")]).toEqual([true, "new"]);
+  },
+);
 
 test("if an asynchronous table refuses WAITAOF, an import is not complete, and --follow does not start", async () => {
   const source = await startSource();

@@ -180,13 +180,15 @@ function countFailureReports(session: Session, argv: Argv, reply: ReplyWriter): 
 }
 
 function info(session: Session, _argv: Argv, reply: ReplyWriter): void {
-  const { epoch } = session.cluster.current();
+  const { epoch, tables } = session.cluster.current();
   const all = shardsOf(session);
   const covered = all.flatMap(({ ranges }) => ranges).reduce((sum, { first, last }) => sum + last - first + 1, 0);
   const members = membersBySlot(session);
   const hasLeaderlessRange =
     session.access.table.ranges !== undefined && members.some(({ leader }) => leader === undefined);
   const isIsolated = session.cluster.isDown(session.cluster.self);
+  const followerCounts = members.length === 0 ? [0] : members.map(({ followers }) => followers.length);
+  const wantedFollowers = (tables.get(session.access.table.id)?.replicas ?? 1) - 1;
   const fields = {
     cluster_enabled: 1,
     cluster_state: covered === REDIS_SLOT_COUNT && !hasLeaderlessRange && !isIsolated ? "ok" : "fail",
@@ -202,7 +204,9 @@ function info(session: Session, _argv: Argv, reply: ReplyWriter): void {
     cluster_stats_messages_received: 0,
     total_cluster_links_buffer_limit_exceeded: 0,
     // CLUSTER SLOTS hides the followers that lead other slots. An import needs their number for WAIT.
-    pika_followers: members.length === 0 ? 0 : Math.min(...members.map(({ followers }) => followers.length)),
+    pika_followers: Math.min(...followerCounts),
+    // A moving slot has one follower too many for a while, which the other slots will never have.
+    pika_most_followers: Math.min(Math.max(...followerCounts), wantedFollowers),
     pika_durable_writes: Number(hasDurableWrites(session)),
   };
   const text = Object.entries(fields).map(([name, value]) => `${name}:${value}\r\n`);
