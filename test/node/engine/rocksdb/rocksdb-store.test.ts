@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { cpSync, mkdirSync, readdirSync, statSync, symlinkSync } from "node:fs";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { blobCompactionBytes } from "../../../../node/engine/rocksdb/blob-files.ts";
 import { RocksStore } from "../../../../node/engine/rocksdb/rocksdb-store.ts";
@@ -32,12 +32,13 @@ test("after a crash, RocksDB moves its write-ahead log and its manifest to new f
   const [location, crashed] = [newLocation(), newLocation()];
   await putAll(await opened(location), [[keyOf(0), Buffer.from("logged")]]);
   cpSync(location, crashed, { recursive: true });
-  const listAppended = () => readdirSync(crashed).filter((name) => /^(\d+\.log|MANIFEST-\d+)$/.test(name));
-  const before = listAppended();
-  expect(before).toHaveLength(2);
-  const store = await opened(crashed);
-  expect(store.getSync(keyOf(0))).toEqual(Buffer.from("logged"));
-  expect(listAppended().filter((name) => before.includes(name))).toEqual([]);
+  const appended = readdirSync(crashed).filter((name) => /^(\d+\.log|MANIFEST-\d+)$/.test(name));
+  expect(appended).toHaveLength(2);
+  await opened(crashed);
+  // RocksDB keeps the old log for a while. The start after a second crash must not need it.
+  const again = newLocation();
+  cpSync(crashed, again, { recursive: true, filter: (path) => !appended.includes(basename(path)) });
+  expect((await opened(again)).getSync(keyOf(0))).toEqual(Buffer.from("logged"));
 });
 
 test.runIf(canMount())(

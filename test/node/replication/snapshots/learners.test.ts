@@ -61,7 +61,8 @@ describe.each(["snapshot", "log"])("copying a slot to a learner by %s", (way) =>
     cluster.publish();
     await cluster.pass(1500);
     // Each of the 3 nodes reports the new epoch, and the target node also reports each of its 2 learners when it catches up.
-    expect(heartbeatNow).toHaveBeenCalledTimes(3 + 2);
+    // A learner counts only once its log is synced. Two that are filled from the log wait for the same sync, and share a report.
+    expect(heartbeatNow).toHaveBeenCalledTimes(3 + (way === "log" ? 1 : 2));
     expect(await agrees(cluster, 0)).toBe(true);
     expect(cluster.machine(TARGET).watch.copiedSlots).toHaveLength(way === "log" ? 0 : 2);
   });
