@@ -12,31 +12,51 @@ const NEEDS_TOOLS = /\.(runIf|skipIf)\(|\b(RedisServer|startRedis)\b|\/side-by-s
 const SLOW = readFileSync(join(ROOT, "test/slow-files.txt"), "utf8").trim().split("\n");
 
 /**
- * The files that the nightly part `repetitions` runs instead of CI. They repeat at length what a quicker test in CI also checks.
- * Move a file here only if its feature keeps such a test.
+ * The files that the nightly part `repetitions` runs instead of CI, each with the test that owns its guarantee in CI.
+ * They repeat at length, or on real processes, what that test checks. Move a file here only if it has such an owner.
  */
-export const REPETITIONS: readonly string[] = [
-  "administrator/seeds",
-  "e2e/archived-drain",
-  "e2e/backup-s3",
-  "e2e/catch-up",
-  "e2e/disk-full",
-  "e2e/flipped-bits",
-  "e2e/lost-metadata",
-  "e2e/memory",
-  "e2e/memory-limit",
-  "e2e/restore",
-  "e2e/restore-backup",
-  "e2e/retired-nodes",
-  "e2e/runbooks",
-  "e2e/scaling",
-  "e2e/swarm",
-  "e2e/verify",
-  "e2e/warm-hand-overs",
-  "kube/chart",
-  "node/commands/many-arguments",
-  "sim/ordered-keys",
-].map((name) => `test/${name}.test.ts`);
+const OWNERS: Readonly<Record<string, string>> = {
+  "administrator/seeds": "e2e/migration",
+  "e2e/archived-drain": "operator/manager/moves/archived-moves",
+  "e2e/backup-s3": "backup/store/s3-store",
+  "e2e/catch-up": "node/replication/data-plane-replication",
+  "e2e/clean-stop": "e2e/synchronous-tables",
+  "e2e/compression": "node/engine/rocksdb/rocksdb-store",
+  "e2e/declared-order": "e2e/ordered-keys",
+  "e2e/disk-full": "e2e/disk-status",
+  "e2e/emptied-volume": "node/node",
+  "e2e/flipped-bits": "node/storage/damaged-block",
+  "e2e/kept-passwords": "operator/manager/core/desired-state",
+  "e2e/large-values": "node/calls/multi-slot/large-values",
+  "e2e/live-options": "node/member/live-options",
+  "e2e/lost-metadata": "operator/manager/recovery/rebuilder",
+  "e2e/memory": "e2e/full-cache",
+  "e2e/memory-limit": "e2e/full-cache",
+  "e2e/restore": "sim/restored-metadata",
+  "e2e/restore-backup": "backup/restore/run-restore",
+  "e2e/restored-tables": "e2e/local-backup",
+  "e2e/retired-nodes": "node/program/run-node",
+  "e2e/runbooks": "e2e/local-backup",
+  "e2e/scaling": "e2e/quickstart",
+  "e2e/swarm": "sim/cluster",
+  "e2e/table-gate": "node/clients/dispatch/restore-gate",
+  "e2e/tables": "e2e/application",
+  "e2e/tour": "e2e/quickstart",
+  "e2e/users": "e2e/application",
+  "e2e/verify": "node/shard/hash/slot-hash",
+  "e2e/warm-hand-overs": "sim/warming",
+  "e2e/watching": "e2e/console",
+  "kube/chart": "chart/templates",
+  "node/clients/io/existing-suites": "e2e/io-threads",
+  "node/commands/many-arguments": "node/calls/scheduling/stepped-commands",
+  "releases/all-releases": "releases/released-nodes",
+  "sim/large": "sim/cluster",
+  "sim/more-seeds": "sim/cluster",
+  "sim/ordered-keys": "e2e/ordered-keys",
+};
+
+const fileOf = (name: string): string => `test/${name}.test.ts`;
+export const REPETITIONS: readonly string[] = Object.keys(OWNERS).map(fileOf);
 
 /** A file belongs to the first project whose predicate accepts it. */
 const PROJECTS = {
@@ -68,5 +88,9 @@ export function listTestFiles(): ReadonlyMap<ProjectName, string[]> {
   const missing = [...SLOW, ...REPETITIONS].filter((file) => !files.includes(file));
   if (missing.length > 0)
     throw new Error(`test/slow-files.txt or test/suites.ts names missing files: ${missing.join(", ")}`);
+  const absent = Object.values(OWNERS).filter(
+    (owner) => !files.includes(fileOf(owner)) || PROJECTS.long(fileOf(owner)),
+  );
+  if (absent.length > 0) throw new Error(`test/suites.ts names owners that CI does not run: ${absent.join(", ")}`);
   return Map.groupBy(files, (file) => names.find((name) => PROJECTS[name](file)) ?? "quick");
 }

@@ -1,10 +1,13 @@
 import { expect, onTestFinished, test } from "vitest";
 import { OpenedRelease } from "../releases/opened-release.ts";
-import { describeReleasedCluster } from "../releases/released-clusters.ts";
-import { RELEASES } from "../releases/releases.ts";
+import { testKilledCluster, testStoppedCluster } from "../releases/released-clusters.ts";
+import { NEWEST_RELEASE, RELEASES } from "../releases/releases.ts";
 import { freePort } from "../support/free-port.ts";
 
-for (const release of RELEASES) describeReleasedCluster(release);
+// The oldest metadata pass the whole migration, and the newest have every field. releases/all-releases.test.ts has the others.
+testStoppedCluster(RELEASES[0] as string);
+testKilledCluster(RELEASES.at(-2) as string);
+testStoppedCluster(NEWEST_RELEASE);
 
 test("a node whose stored topology is older than the previous release's waits for a manager", {
   timeout: 60_000,

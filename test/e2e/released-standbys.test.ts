@@ -1,4 +1,4 @@
 import { describeReleasedStandby } from "../releases/released-standbys.ts";
-import { releasesWith } from "../releases/releases.ts";
+import { NEWEST_RELEASE } from "../releases/releases.ts";
 
-for (const release of releasesWith("standby.tar.br")) describeReleasedStandby(release);
+describeReleasedStandby(NEWEST_RELEASE);

@@ -38,7 +38,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "swarm-ordered": (draw) => long("ordered-keys", `ARGS=--minutes ${times(2, draw)}`)(draw),
   soak: (draw) => ["soak", `MINUTES=${times(30, draw)}`, `TEST_SEED=${draw.seed}`],
   "sim-mixed": seeded("sim", 200),
-  "sim-synchronous": seeded("sim STORY=synchronous", 200),
+  "sim-synchronous": seeded("sim STORY=synchronous", 210),
   "sim-consistent": seeded("sim STORY=consistent", 200),
   "sim-ordered": seeded("sim STORY=ordered", 48),
   "sim-warming": seeded("sim STORY=warming", 52),

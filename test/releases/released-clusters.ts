@@ -7,7 +7,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Redis } from "ioredis";
-import { describe, expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { hasEtcd, startEtcd } from "../support/managers/etcd.ts";
 import { awaitMode, expectServed, fillSlots, keysLedBy } from "../support/processes/cluster-load.ts";
 import type { ProcessCluster } from "../support/processes/process-cluster.ts";
@@ -82,21 +82,21 @@ async function check({ cluster, contents, level }: OpenedRelease, store?: readon
   await expectVisitsRemoved(cluster, contents);
 }
 
-export function describeReleasedCluster(release: string): void {
-  describe(`a cluster of ${release}`, { timeout: TIMEOUT_MS }, () => {
-    test("with metadata of its own", async () => {
-      const opened = new OpenedRelease(release, "cluster-stopped");
-      onTestFinished(() => opened.remove());
-      await check(opened);
-    });
+export function testStoppedCluster(release: string): void {
+  test(`a stopped cluster of ${release}, with metadata of its own`, { timeout: TIMEOUT_MS }, async () => {
+    const opened = new OpenedRelease(release, "cluster-stopped");
+    onTestFinished(() => opened.remove());
+    await check(opened);
+  });
+}
 
-    test.runIf(hasEtcd())("that was killed, with metadata in etcd", async () => {
-      const etcd = await startEtcd();
-      onTestFinished(() => etcd.stop());
-      const opened = new OpenedRelease(release, "cluster-killed");
-      onTestFinished(() => opened.remove());
-      await importKeys(etcd.url, JSON.parse(readFileSync(join(opened.directory, "etcd.json"), "utf8")));
-      await check(opened, ["--etcd", etcd.url]);
-    });
+export function testKilledCluster(release: string): void {
+  test.runIf(hasEtcd())(`a killed cluster of ${release}, with metadata in etcd`, { timeout: TIMEOUT_MS }, async () => {
+    const etcd = await startEtcd();
+    onTestFinished(() => etcd.stop());
+    const opened = new OpenedRelease(release, "cluster-killed");
+    onTestFinished(() => opened.remove());
+    await importKeys(etcd.url, JSON.parse(readFileSync(join(opened.directory, "etcd.json"), "utf8")));
+    await check(opened, ["--etcd", etcd.url]);
   });
 }

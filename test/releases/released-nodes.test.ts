@@ -1,4 +1,7 @@
-import { describeReleasedNode } from "./released-nodes.ts";
-import { releasesWith } from "./releases.ts";
+import { testKillsWhileOpening, testReleasedNode } from "./released-nodes.ts";
+import { NEWEST_RELEASE, releasesWith } from "./releases.ts";
 
-for (const release of releasesWith("alone-killed.tar.br")) describeReleasedNode(release);
+// A killed node leaves both a database and a log to replay. all-releases.test.ts has the other sets.
+for (const release of releasesWith("alone-killed.tar.br")) testReleasedNode(release, "alone-killed");
+testReleasedNode(NEWEST_RELEASE, "alone-approximate");
+testKillsWhileOpening(NEWEST_RELEASE);

@@ -10,8 +10,8 @@ const first = seedOr(1);
 test(`synchronous tables lose no acknowledged write, and recover in time (seeds from ${first})`, {
   timeout: hangLimitMs(),
 }, async () => {
-  // Seven rounds give each story all its kinds of fault.
-  const count = Math.max(2 * SYNCHRONOUS_STORIES.length, budget(7 * SYNCHRONOUS_STORIES.length));
+  // CI plays each story once. The nightly part `sim-synchronous` gives each all its kinds of fault.
+  const count = Math.max(SYNCHRONOUS_STORIES.length, budget(3 * SYNCHRONOUS_STORIES.length));
   const results = await Array.fromAsync(runJob({ first, count, story: SYNCHRONOUS }));
   expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
   expect(results.flatMap(({ counts }) => Object.keys(counts))).toEqual(

@@ -6,7 +6,7 @@
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 
 const SHORT_AND_SLOW =
-  /test\/(e2e\/(mixed-versions|released-clusters)|sweep\/(kills|rest)|sim\/(cluster|consistent)|releases\/released-nodes)\.test\.ts$/;
+  /test\/(e2e\/(mixed-versions|released-clusters)|sweep\/(kills|rest)|sim\/(cluster|consistent|synchronous|stories)|releases\/(released-nodes|archives|all-releases))\.test\.ts$/;
 
 export class SlowFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
