@@ -47,12 +47,13 @@ function withProbe(definition: Definition): Definition {
   return { ...definition, spec: { ...definition.spec, versions } };
 }
 
-/** Returns the Pika resources in one of a release's example files. Secrets and all other kinds are skipped. */
+/** Returns the Pika resources in one of a release's example files, without their namespaces. Other kinds are skipped. */
 function readCustom(release: string, name: string): readonly Custom[] {
   const documents = parseAllDocuments(readFileSync(releasePath(release, join("examples", name)), "utf8"));
   return documents
     .map((document) => document.toJS() as Custom)
-    .filter(({ apiVersion }) => apiVersion.startsWith("pika.io/"));
+    .filter(({ apiVersion }) => apiVersion.startsWith("pika.io/"))
+    .map((object) => ({ ...object, metadata: { ...object.metadata, namespace: undefined } }));
 }
 
 describe.runIf(hasOwnControlPlane("released resources on an API server"))("resources of a release", () => {
