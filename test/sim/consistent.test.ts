@@ -10,7 +10,7 @@ const first = seedOr(1);
 test(`consistent tables stay linearizable in every simulated scenario (seeds from ${first})`, {
   timeout: hangLimitMs(),
 }, async () => {
-  const count = Math.max(LADDER.length, budget(50));
+  const count = Math.max(2 * LADDER.length, budget(50));
   const results = await Array.fromAsync(runJob({ first, count, story: FAMILY }));
   expect(results.flatMap(({ seed, failure }) => (failure === undefined ? [] : `seed ${seed}: ${failure}`))).toEqual([]);
   expect(results.flatMap(({ counts }) => Object.keys(counts))).toEqual(
