@@ -123,6 +123,8 @@ export async function formerLeaderFirst(cluster: Cluster, course: number): Promi
   for (const heal of heals) heal();
   for (const one of machines) if (one.node === undefined) one.start();
   await expectWrites(cluster, CONVERGE_MS, [0]);
+  // A successor that was only cut off takes writes before the manager has merged its topology.
+  await world.pass(CONVERGE_MS, () => cluster.managers.session?.doubt.hasEnded === true);
   sets.isSuspended = false;
   await finishWithoutLoss(cluster);
 }

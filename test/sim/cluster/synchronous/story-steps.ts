@@ -85,9 +85,13 @@ export async function expectWait(cluster: Cluster, missing: Machine): Promise<vo
   await world.pass(300);
   if (reads.some(hasSucceeded)) world.fail(`unsafe leader: slot 0 is served without ${missing.host}`);
   const { session } = managers;
-  const findings = session?.state ? session.leadership.findings(session.state).map(describeFinding) : [];
-  world.note("findings", findings);
-  if (!findings.some((text) => text.includes(missing.host) && text.includes("--accept-data-loss")))
+  const findings = session?.state ? session.leadership.findings(session.state) : [];
+  world.note("findings", findings.map(describeFinding));
+  // The text abbreviates a long list of nodes.
+  const naming = findings.filter(
+    (one) => one.nodes?.includes(missing.host) || describeFinding(one).includes(missing.host),
+  );
+  if (!naming.some((one) => describeFinding(one).includes("--accept-data-loss")))
     world.fail(`silent: no finding says that slot 0 waits for ${missing.host}`);
 }
 
