@@ -211,9 +211,9 @@ export class Replication {
       onLost: deps.onLostWrites,
       findLog: (table, slot) => host.find(table, slot),
       wantsTogether: (table) => hasGroups(source.current()?.tables.get(table)) && !this.consensus.hasTable(table),
-      assignedLeaderOf: (table, slot) => {
-        const assignment = source.current()?.assignments.get(table)?.[slot];
-        return assignment?.replicas[assignment.leader]?.node;
+      listSiblings: (table, slot) => {
+        const leaders = source.current()?.assignments.get(table)?.map(({ replicas, leader }) => replicas[leader]?.node) ?? [];
+        return [...leaders.keys()].filter((other) => leaders[other] === leaders[slot]);
       },
       heardMs: (node) => this.grants.heardMs(node),
       isLearner: (log) => isLearnerIn(source.current(), log),

@@ -37,13 +37,9 @@ export function isIndependent(dependency: Dependency): boolean {
   return dependency % FLAG_CODES === IS_INDEPENDENT;
 }
 
-export function readDependency(dependency: Dependency): { table: TableId; slot: number; isWrite: boolean } {
+export function readDependency(dependency: Dependency): { table: TableId; slot: number } {
   const code = Math.floor(dependency / FLAG_CODES);
-  return {
-    table: Math.floor(code / SLOT_CODES) as TableId,
-    slot: (code % SLOT_CODES) - 1,
-    isWrite: isOfWrite(dependency),
-  };
+  return { table: Math.floor(code / SLOT_CODES) as TableId, slot: (code % SLOT_CODES) - 1 };
 }
 
 /** Reply bytes that were copied out of the turn's buffer. If they have a dependency, they are `count` replies that share its fate. */

@@ -1,5 +1,5 @@
 /**
- * Withholds the replies of a turn at whose end the node's lease had expired, although their writes are in the local log.
+ * Withholds the replies of a turn at whose end the node's lease had expired, if they wait for no commit (reply-gate.ts).
  *
  * Invariants
  * 1. A reply is sent only under a valid lease, and only if its slot has had no failover since the command ran.
@@ -12,7 +12,7 @@ import type { Executors } from "../../shard/executor.ts";
 import type { Routes } from "../routes.ts";
 import { StallTime } from "../scheduling/stall-time.ts";
 import type { Settle } from "../scheduling/turn.ts";
-import { type Dependency, NO_DEPENDENCY, readDependency } from "./dependencies.ts";
+import { type Dependency, isOfWrite, NO_DEPENDENCY, readDependency } from "./dependencies.ts";
 import { STALE_READ, UNCONFIRMED_WRITE } from "./refusals.ts";
 
 /** The interval at which held replies are checked for timeouts. */
@@ -20,8 +20,7 @@ const RECHECK_MS = 100;
 
 interface Held {
   readonly dependency: Dependency;
-  /** A lower bound for the topology epoch at which the command ran. The reply fails if its slot has had a takeover since. */
-  readonly epoch: number;
+  readonly wasTakenOver: () => boolean;
   /** The deadline on the clock of `HeldReplies.#nowMs`, which excludes stalls of this node. */
   deadlineMs: number;
   readonly settle: Settle;
@@ -62,7 +61,15 @@ export class HeldReplies {
       return;
     }
     this.#scheduleRecheck();
-    this.#held.push({ dependency, settle, epoch: this.#endedEpoch, deadlineMs: this.#nowMs() + this.#routes.waitMs });
+    const wasTakenOver = this.watchTakeovers(dependency);
+    this.#held.push({ dependency, settle, wasTakenOver, deadlineMs: this.#nowMs() + this.#routes.waitMs });
+  }
+
+  /** For a reply of the turn that has just ended, returns a check of whether its slot has had a takeover since the command ran. */
+  watchTakeovers(dependency: Dependency): () => boolean {
+    const { table, slot } = readDependency(dependency);
+    const epoch = this.#endedEpoch;
+    return () => this.#routes.takeoverEpoch(table, slot) > epoch;
   }
 
   /** Checks all held replies again. Call this when the topology, the lease or a replica's role has changed. */
@@ -73,10 +80,9 @@ export class HeldReplies {
     const { isHeld } = this.#lease;
     this.#held = [];
     for (const held of all) {
-      const { table, slot, isWrite } = readDependency(held.dependency);
-      const isLost = this.#routes.takeoverEpoch(table, slot) > held.epoch;
+      const isLost = held.wasTakenOver();
       if (isHeld && !isLost) held.settle(undefined);
-      else if (isLost || nowMs >= held.deadlineMs) held.settle(isWrite ? UNCONFIRMED_WRITE : STALE_READ);
+      else if (isLost || nowMs >= held.deadlineMs) held.settle(isOfWrite(held.dependency) ? UNCONFIRMED_WRITE : STALE_READ);
       else this.#held.push(held);
     }
   }

@@ -1,8 +1,9 @@
 /**
- * Decides at the end of a turn what each reply must wait for (shard/replica/leaderships.ts).
- * - In an asynchronous table, a reply waits only for the node's lease (held-replies.ts).
- * - In a synchronous table, it also waits until everything executed so far in its group is confirmed, unless it is independent.
- * - In a consistent table, it waits until its consensus group has committed everything executed so far.
+ * Decides at the end of a turn which queue each reply must wait in. No reply waits in two.
+ * - In a synchronous or consistent table, a reply waits in its group's queue until everything executed so far is committed.
+ *   The lease is a condition of that queue (replication/core/reply-queue.ts).
+ * - A reply that needs no commit waits only for the node's lease (held-replies.ts). That is any reply in an asynchronous table,
+ *   and an independent read in a synchronous one.
  */
 
 import type { TableId } from "../../meta/ids.ts";
@@ -15,10 +16,7 @@ import { type Dependency, isIndependent, isOfWrite, NO_DEPENDENCY, readDependenc
 import type { HeldReplies } from "./held-replies.ts";
 import { UNCOMMITTED_READ, UNCOMMITTED_WRITE, UNREPLICATED_WRITE } from "./refusals.ts";
 
-/**
- * What a reply waits for, if anything. `lease` includes the confirmation, if the slot needs one.
- * `lost` means that this node is no longer the elected leader.
- */
+/** What a reply waits for, if anything. `lost` means that this node is no longer the elected leader. */
 type Blocker = Leadership | "lease" | "lost" | undefined;
 
 const WRITE_ERRORS: Record<Verdict, string | undefined> = {
@@ -54,21 +52,27 @@ export class ReplyGate implements TurnGate {
     const { table, slot } = readDependency(dependency);
     const executor = this.#executors.find(table, slot);
     const isConsistent = executor === undefined ? this.#tables.get(table)?.isConsistent : executor.isConsistent;
-    if (!isConsistent && !this.#isLeased) return "lease";
+    const lacksLease = !isConsistent && !this.#isLeased;
+    if (lacksLease && (executor?.leadership === undefined || isIndependent(dependency))) return "lease";
     // LED_SLOTS marks a command that ran on all slots that this node leads.
     // Its reply need not wait, because the call to each slot has already waited for that slot's commit.
     if (slot === LED_SLOTS) return undefined;
     const leadership = executor?.leadership;
     if (leadership === undefined) return isConsistent ? "lost" : undefined;
-    return leadership.isSettled(this.#nowMs) ? undefined : leadership;
+    return !lacksLease && leadership.isSettled(this.#nowMs) ? undefined : leadership;
   }
 
   hold(dependency: Dependency, settle: Settle): void {
     const blocker = this.findBlocker(dependency);
     if (blocker === undefined) settle(undefined);
     else if (blocker === "lost") settle(errorOf(dependency, "lost"));
-    else if (blocker === "lease") this.#holdForLease(dependency, settle);
-    else blocker.hold((verdict) => settle(errorOf(dependency, verdict)));
+    else if (blocker === "lease") this.#held.holdForLease(dependency, settle);
+    else if (this.#isLeased) blocker.hold((verdict) => settle(errorOf(dependency, verdict)));
+    else {
+      // Another node may have led the slot while the lease was gone, even if this one leads it again.
+      const wasTakenOver = this.#held.watchTakeovers(dependency);
+      blocker.hold((verdict) => settle(errorOf(dependency, wasTakenOver() ? "lost" : verdict)));
+    }
   }
 
   holdForCommit(scope: TableId | Leadership, settle: Settle): void {
@@ -78,14 +82,6 @@ export class ReplyGate implements TurnGate {
     const settleOne = joinSettles(unsettled.length, settle);
     for (const leadership of unsettled)
       leadership.hold((verdict) => settleOne(verdict === "lost" ? UNCOMMITTED_WRITE : undefined));
-  }
-
-  #holdForLease(dependency: Dependency, settle: Settle): void {
-    const { table, slot } = readDependency(dependency);
-    const leadership = isIndependent(dependency) ? undefined : this.#executors.find(table, slot)?.leadership;
-    const settleOne = joinSettles(leadership === undefined ? 1 : 2, settle);
-    this.#held.holdForLease(dependency, settleOne);
-    leadership?.hold((verdict) => settleOne(errorOf(dependency, verdict)));
   }
 }
 

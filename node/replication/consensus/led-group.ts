@@ -2,7 +2,7 @@
  * The leader's state for one term of a consensus group.
  * It commits turns, and decides when commands may run and replies may be sent.
  *
- * Invariants, which are asserted
+ * Invariants
  * 1. A turn is committed when a majority of the voters has synced its last entry in every slot. Learners never count.
  * 2. The term opens with an entry in every slot. Entries of older terms are committed only through those opening entries,
  *    and no command is served until then.
@@ -17,7 +17,8 @@ import type { ReplicaId, TableId } from "../../meta/ids.ts";
 import { GRANT_MS, RENEW_MS } from "../../meta/lease-rules.ts";
 import type { Leadership, SettleHeld } from "../../shard/replica/leaderships.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
-import { CommitQueue, MAX_UNCOMMITTED_BYTES } from "../core/commit-queue.ts";
+import { type CommitQueue, MAX_UNCOMMITTED_BYTES } from "../core/commit-queue.ts";
+import { ReplyQueue } from "../core/reply-queue.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
 import type { Follower } from "../streams/leader.ts";
 import type { Electorate, Voter } from "./core/electorate.ts";
@@ -42,7 +43,7 @@ export class LedGroup implements Leadership {
   readonly table: TableId;
   readonly term: number;
   readonly logs: readonly ReplicaLog[];
-  readonly queue = new CommitQueue();
+  readonly queue: CommitQueue;
   isOpen = false;
   /**
    * Whether the last change of voters is complete: a majority of the new voters knows of it, and has synced the log up to it.
@@ -50,7 +51,7 @@ export class LedGroup implements Leadership {
    */
   isEstablished = false;
   readonly #world: GroupWorld;
-  readonly #commitDurations: DurationHistogram;
+  readonly #replies: ReplyQueue;
   readonly #firstSlot: number;
   readonly #onOver: LedTerm["onOver"];
   readonly #countedBytes: number[];
@@ -65,12 +66,8 @@ export class LedGroup implements Leadership {
   #grantedUntilMs = Number.NEGATIVE_INFINITY;
   #lastEntry: GroupLink | undefined;
   #ungrantedRounds = 0;
-  /** For how many heartbeat rounds entries have been waiting without any commit. */
-  #waitedRounds = 0;
-  #isStalled = false;
   #wasRefusing = true;
   #isSyncing = false;
-  #isEnded = false;
   #fenceCount = 0;
 
   constructor(world: GroupWorld, { term, logs, electorate, onOver }: LedTerm) {
@@ -80,8 +77,16 @@ export class LedGroup implements Leadership {
       "a leader has every slot of its group",
     );
     this.#world = world;
-    this.#commitDurations = world.commitDurations.get(first.table) ?? new DurationHistogram();
-    world.commitDurations.set(first.table, this.#commitDurations);
+    this.#replies = new ReplyQueue({
+      owner: this,
+      unsettled: world.host.leaderships.unsettled,
+      clock: world.clock,
+      durations: world.commitDurations.getOrInsertComputed(first.table, () => new DurationHistogram()),
+      isCommitted: this.#hasMajority,
+      onCommitted: (ends) => this.#commit(ends),
+      isLeased: () => this.#isGranted(world.host.lease.nowMs()),
+    });
+    this.queue = this.#replies.turns;
     this.table = first.table;
     this.#firstSlot = first.slot;
     this.term = term;
@@ -133,7 +138,7 @@ export class LedGroup implements Leadership {
   }
 
   mayServe(nowMs: number): boolean {
-    const hasRoom = this.queue.sizeBytes < MAX_UNCOMMITTED_BYTES && !this.#isStalled;
+    const hasRoom = this.queue.sizeBytes < MAX_UNCOMMITTED_BYTES && !this.#replies.isStalled;
     if (this.isOpen && this.#fenceCount === 0 && hasRoom && this.#isGranted(nowMs)) return true;
     this.#wasRefusing = true;
     return false;
@@ -155,21 +160,14 @@ export class LedGroup implements Leadership {
   }
 
   hold(settle: SettleHeld): void {
-    if (this.#isEnded || this.#isStalled) settle("lost");
-    else {
-      this.queue.wait(settle);
-      if (!this.queue.isCommitted) return;
-      this.#world.host.leaderships.unsettled.add(this);
-      this.advance();
-    }
+    if (this.#replies.hold(settle)) this.advance();
   }
 
   noteEntry(entry: GroupLink): void {
     assert(entry.term === this.term && !this.#isEnded, "a leader makes entries only within its term");
     const at = entry.slot - this.#firstSlot;
     const { appendedBytes } = this.logs[at] as ReplicaLog;
-    if (this.queue.isCommitted) this.#world.host.leaderships.unsettled.add(this);
-    this.queue.add(entry, appendedBytes - (this.#countedBytes[at] as number), this.#nowMs);
+    this.#replies.add(entry, appendedBytes - (this.#countedBytes[at] as number));
     this.#countedBytes[at] = appendedBytes;
     this.#lastEntry = entry;
   }
@@ -181,24 +179,8 @@ export class LedGroup implements Leadership {
   /** Commits the turns that a majority has synced, and releases their replies. */
   advance(): void {
     if (this.#isEnded) return;
-    const { queue } = this;
-    const { clock, host, notices, ungranted, manager } = this.#world;
-    for (let { sinceMs } = queue; sinceMs !== undefined; sinceMs = queue.sinceMs) {
-      const ends = queue.takeCommitted(this.#hasMajority);
-      if (ends === undefined) break;
-      this.#commitDurations.add(clock.monotonicMs() - sinceMs);
-      assert(this.isOpen || ends.size === this.logs.length, "a term opens with an entry in every slot");
-      for (const [slot, index] of ends) {
-        const log = this.#logOf(slot);
-        assert(index <= log.last.index, "a leader commits only entries that its own log has");
-        log.commit(index);
-        notices.note(log);
-      }
-      if (!this.isOpen) manager.heartbeatNow();
-      this.isOpen = true;
-      this.#waitedRounds = 0;
-      this.#isStalled = false;
-    }
+    const { host, ungranted } = this.#world;
+    this.#replies.advance();
     const nowMs = host.lease.nowMs();
     if (!this.#isGranted(nowMs)) {
       this.#askGrants();
@@ -209,9 +191,6 @@ export class LedGroup implements Leadership {
       this.#others.length === 0 || this.#grantedUntilMs <= nowMs + GRANT_MS,
       "no grant lasts longer than GRANT_MS",
     );
-    assert(nowMs < this.#grantedUntilMs, "a reply leaves only while a majority's grants last");
-    queue.releaseReady("kept");
-    if (queue.isEmpty) host.leaderships.unsettled.delete(this);
     if (this.#wasRefusing && this.mayServe(nowMs)) {
       this.#wasRefusing = false;
       host.leaderships.notifyServing();
@@ -234,10 +213,7 @@ export class LedGroup implements Leadership {
     }
     if (isGranted) this.#ungrantedRounds = 0;
     else if (++this.#ungrantedRounds * RENEW_MS >= detectionMs) this.#onOver("no majority of the voters answers");
-    if (!queue.isCommitted && ++this.#waitedRounds * RENEW_MS >= STALL.limitMs + queue.sizeBytes / STALL.bytesPerMs) {
-      this.#isStalled = true;
-      queue.settleAll("lost");
-    }
+    if (!queue.isCommitted) this.#replies.countRound(STALL.limitMs + queue.sizeBytes / STALL.bytesPerMs);
     if (this.#wasRefusing || this.#ungrantedRounds > 0) this.advance();
     if (this.isOpen && !this.isEstablished && !this.#isEnded) this.#checkEstablished();
   }
@@ -260,17 +236,34 @@ export class LedGroup implements Leadership {
    */
   end(isKept: boolean): void {
     const { host, ungranted } = this.#world;
-    this.#isEnded = true;
+    this.#replies.isClosed = true;
     for (const forget of this.#subscriptions) forget();
     for (const log of this.logs) log.leadUnder(undefined);
     // Leave `unsettled` only in the next turn. Pub/sub messages of this turn must still find this group there,
     // to learn that their commit failed.
     void nextTurn().then(() => host.leaderships.unsettled.delete(this));
     ungranted.delete(this);
-    this.queue.settleAll(isKept ? "kept" : "lost");
+    this.#replies.close(isKept ? "kept" : "lost");
   }
 
-  readonly #nowMs = (): number => this.#world.clock.monotonicMs();
+  get #isEnded(): boolean {
+    return this.#replies.isClosed;
+  }
+
+  #commit(ends: ReadonlyMap<number, number>): "kept" {
+    const { notices, manager } = this.#world;
+    assert(this.isOpen || ends.size === this.logs.length, "a term opens with an entry in every slot");
+    for (const [slot, index] of ends) {
+      const log = this.#logOf(slot);
+      assert(index <= log.last.index, "a leader commits only entries that its own log has");
+      log.commit(index);
+      notices.note(log);
+    }
+    if (!this.isOpen) manager.heartbeatNow();
+    this.isOpen = true;
+    this.#replies.isStalled = false;
+    return "kept";
+  }
 
   #logOf(slot: number): ReplicaLog {
     return this.logs[slot - this.#firstSlot] as ReplicaLog;

@@ -27,6 +27,9 @@ interface Batch<Slot> {
   waiters: SettleHeld[];
 }
 
+/** Gets a committed turn's last index in each slot, and returns the verdict for the turn's waiters. */
+export type JudgeTurn<Slot> = (ends: ReadonlyMap<Slot, number>) => Exclude<Verdict, "lost">;
+
 export class CommitQueue<Slot = number> {
   entryCount = 0;
   sizeBytes = 0;
@@ -110,7 +113,7 @@ export class CommitQueue<Slot = number> {
   }
 
   /** Removes the oldest turn if all its ends pass `isCommitted`, and returns its last index in each slot. */
-  takeCommitted(isCommitted: (slot: Slot, index: number) => boolean): ReadonlyMap<Slot, number> | undefined {
+  takeCommitted(isCommitted: (slot: Slot, index: number) => boolean, judge?: JudgeTurn<Slot>): ReadonlyMap<Slot, number> | undefined {
     const [batch] = this.#batches;
     if (batch === undefined || batch === this.#open) return undefined;
     const { ends, missing } = batch;
@@ -122,15 +125,17 @@ export class CommitQueue<Slot = number> {
     this.entryCount -= batch.entryCount;
     this.sizeBytes -= batch.sizeBytes;
     assert(this.isCommitted === (this.entryCount === 0), "entries are counted until their turn is committed");
-    for (const settle of batch.waiters) this.#ready.push(settle);
+    const isShort = judge?.(ends) === "short";
+    for (const settle of batch.waiters)
+      this.#ready.push(isShort ? (verdict) => settle(verdict === "kept" ? "short" : verdict) : settle);
     return ends;
   }
 
   /** Settles the waiters whose entries are committed. */
-  releaseReady(verdict: Verdict): void {
+  releaseReady(): void {
     const ready = this.#ready;
     this.#ready = [];
-    for (const settle of ready) settle(verdict);
+    for (const settle of ready) settle("kept");
   }
 
   /** Settles every waiter now. The uncommitted turns stay in the queue. */

@@ -41,7 +41,7 @@ export class FollowerTrack {
    * Whether the follower is a learner that has installed its snapshot.
    * The log after that snapshot is retained even while the learner is disconnected.
    */
-  isAwaited = false;
+  keepsLog = false;
   /** The window of the follower's link. It replaces the stream's own window while it is larger. */
   linkWindowBytes = 0;
   /** How many streams in a row have ended with entries sent, and none of them acknowledged. */
@@ -60,7 +60,7 @@ export class FollowerTrack {
   /** Whether the follower has an unfinished copy, which would be wasted if the log after `appendedIndex` were deleted. */
   get needsLogForCopy(): boolean {
     if (this.#copyIndex === 0 || this.hasCaughtUp) return false;
-    return this.mode === "copying" || this.mode === "streaming" || this.isAwaited;
+    return this.mode === "copying" || this.mode === "streaming" || this.keepsLog;
   }
 
   /** Whether a follower whose log ends at `lastIndex` has installed its last snapshot, and has not caught up since. */
@@ -105,7 +105,7 @@ export class FollowerTrack {
     this.appendedIndex = index;
     this.fruitlessCount = 0;
     this.#copyIndex = index;
-    this.isAwaited = false;
+    this.keepsLog = false;
   }
 
   sent(count: number, sizeBytes: number, wasAll = false): void {

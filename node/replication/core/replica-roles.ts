@@ -108,7 +108,7 @@ export function wantedReplicas(topology: Topology, self: NodeId): WantedReplica[
         hasSetMembers: hasSetMembers(assignment),
         isSetMember: own.isSetMember === true,
         // A standby's replicator waits for the followers by itself.
-        isConfirming: standby === undefined && (synchrony !== undefined || hasMarks || minInSyncReplicas > 0),
+        isConfirming: standby === undefined && (synchrony !== undefined || hasMarks),
         isTogether: leaders === "Together",
         ...(assignment.consensus !== undefined && { isConsistent: true }),
       });

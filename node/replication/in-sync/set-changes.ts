@@ -12,15 +12,15 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { type DropReason, MAX_SET_CHANGES, type SetDrop, type SetJoin } from "../../meta/api/leadership-api.ts";
-import type { NodeId, ReplicaId } from "../../meta/ids.ts";
+import type { NodeId } from "../../meta/ids.ts";
 import { DEFAULT_DETECTION_MS, mayHoldLease } from "../../meta/lease-rules.ts";
 import type { TopologySource } from "../../meta/topology/source.ts";
-import type { Replica } from "../../meta/topology/topology.ts";
 import type { Channel } from "../channel.ts";
 import type { LeaseRenewer } from "../leadership/lease-renewer.ts";
 import type { ManagerPort } from "../manager-port.ts";
 import type { ReplicationLeader } from "../streams/leader.ts";
 import { OwedAcknowledgements } from "./owed-acknowledgements.ts";
+import type { SetFollower } from "./set-follower.ts";
 import type { SyncGroup } from "./sync-group.ts";
 import type { SyncLeaders } from "./sync-leaders.ts";
 import type { SyncSlot } from "./sync-slot.ts";
@@ -39,7 +39,7 @@ export interface SetChangesDeps {
   readonly source: TopologySource;
   readonly manager: Pick<ManagerPort, "kept" | "keptAtStart" | "changeSets">;
   readonly leaders: Pick<SyncLeaders, "groups">;
-  readonly leader: Pick<ReplicationLeader, "followersOf" | "isLinked">;
+  readonly leader: Pick<ReplicationLeader, "isLinked">;
   readonly grants: Pick<LeaseRenewer, "isMissed" | "epochOf">;
   /** Whether the peer has announced its stop. */
   readonly isStopping: (node: NodeId) => boolean;
@@ -48,7 +48,7 @@ export interface SetChangesDeps {
 /** A marked follower of a slot. */
 interface Marked {
   readonly slot: SyncSlot;
-  readonly replica: Replica;
+  readonly follower: SetFollower;
 }
 
 /** A group's marked followers on one node. The lists are made once for each topology, so an idle slot costs nothing in a round. */
@@ -61,18 +61,10 @@ interface NodeMarks {
   readonly leaving: readonly Marked[];
 }
 
-/** The end of a slot's log, which an awaited follower must reach to become a member. */
-interface JoinPoint {
-  readonly term: number;
-  readonly epoch: number;
-  readonly index: number;
-}
-
 export class SetChanges {
   readonly owed: OwedAcknowledgements;
   readonly #deps: SetChangesDeps;
   #marks: readonly NodeMarks[] = [];
-  #joinPoints = new Map<ReplicaId, JoinPoint>();
   readonly #unlinkedSinceMs = new Map<NodeId, number>();
   /** Until when each node's first link is awaited. −Infinity once it has had one, or if it is not new. */
   readonly #firstLinkDueMs = new Map<NodeId, number>();
@@ -87,7 +79,7 @@ export class SetChanges {
     // A node in the stored topology is not new. It may never return after a stop of the whole cluster.
     for (const node of deps.manager.keptAtStart?.nodes.keys() ?? [])
       this.#firstLinkDueMs.set(node, Number.NEGATIVE_INFINITY);
-    this.owed = new OwedAcknowledgements({ leader: deps.leader, isMissed: (node) => deps.grants.isMissed(node) });
+    this.owed = new OwedAcknowledgements({ isMissed: (node) => deps.grants.isMissed(node) });
   }
 
   /** The listeners for incoming links. They must be called after those of `deps.leader`. */
@@ -116,17 +108,15 @@ export class SetChanges {
     const { leaders } = this.#deps;
     this.#marks = [...leaders.groups].flatMap((group) => {
       group.hasFailedFollower = false;
-      const marked = [...group.slots.values()].flatMap((slot) => slot.marked.map((replica) => ({ slot, replica })));
-      return [...Map.groupBy(marked, ({ replica }) => replica.node)].map(([node, all]) => ({
+      const marked = [...group.slots.values()].flatMap((slot) => slot.followers.map((follower) => ({ slot, follower })));
+      return [...Map.groupBy(marked, ({ follower }) => follower.node)].map(([node, all]) => ({
         group,
         node,
         all,
-        awaited: all.filter(({ replica }) => replica.awaitedEpoch !== undefined),
-        leaving: all.filter(({ slot, replica }) => slot.wanted.leaving === replica.id),
+        awaited: all.filter(({ follower }) => follower.standing.kind === "awaited"),
+        leaving: all.filter(({ slot, follower }) => slot.wanted.leaving === follower.id),
       }));
     });
-    const awaited = new Set(this.#marks.flatMap((marks) => marks.awaited.map(({ replica }) => replica.id)));
-    this.#joinPoints = new Map([...this.#joinPoints].filter(([replica]) => awaited.has(replica)));
     for (const node of this.#logged.keys())
       if (!this.#marks.some((one) => one.node === node)) this.#logged.delete(node);
     this.#noteNodes();
@@ -149,11 +139,11 @@ export class SetChanges {
       const failure = this.#findFailure(marks);
       marks.group.hasFailedFollower ||= failure !== undefined;
       const [reason, dropped] = failure ?? this.#findPlannedDrop(marks);
-      for (const { slot, replica } of dropped) {
+      for (const { slot, follower } of dropped) {
         const { table, slot: number, term } = slot.wanted;
-        if (isLeading(slot) && slot.isInheritanceSynced) drops.push([table, number, term, replica.id, reason]);
+        if (isLeading(slot) && slot.isInheritanceSynced) drops.push([table, number, term, follower.id, reason]);
       }
-      if (failure !== undefined) this.#logFailure(marks.node, reason);
+      if (failure !== undefined) this.#logFailure(marks.node, failure);
       else if (reason !== "stopping") for (const join of this.#listJoins(marks)) joins.push(join);
     }
     if (drops.length + joins.length > 0 && !this.#isStopping) this.#ask(drops, joins);
@@ -182,9 +172,7 @@ export class SetChanges {
     const reason = fault ?? (this.#isFenced(node) ? "fenced" : undefined);
     if (reason === undefined) return undefined;
     const mode = reason === "copying" ? "copying" : "disconnected";
-    const faulty = all.filter(
-      ({ slot, replica }) => leader.followersOf(slot.log)?.get(replica.id)?.track.mode === mode,
-    );
+    const faulty = all.filter(({ follower }) => follower.track?.mode === mode);
     // Only a member of every slot can take over a `Together` table, so there is no use in keeping the other slots.
     return faulty[0] && [reason, faulty[0].slot.wanted.isTogether ? all : faulty];
   }
@@ -201,26 +189,23 @@ export class SetChanges {
 
   /** Returns the awaited followers that have reached their join points. Those of a `Together` table join at once. */
   #listJoins({ awaited }: NodeMarks): SetJoin[] {
-    const joins: SetJoin[] = [];
-    for (const marked of awaited) {
-      const { slot, replica } = marked;
-      const point = this.#findJoinPoint(marked);
-      if (point !== undefined && slot.hasAcknowledged(replica.id, point.index))
-        joins.push([slot.wanted.table, slot.wanted.slot, point.term, replica.id, point.epoch]);
-    }
+    const joins = awaited.map((marked) => this.#findJoin(marked)).filter((join) => join !== undefined);
     return joins.length < awaited.length && awaited[0]?.slot.wanted.isTogether ? [] : joins;
   }
 
-  #findJoinPoint({ slot, replica: { id, awaitedEpoch } }: Marked): JoinPoint | undefined {
+  /** Fixes the follower's join point once its mark is on this node's disk. Returns the join if the follower has reached it. */
+  #findJoin({ slot, follower }: Marked): SetJoin | undefined {
     const { table, slot: number, term } = slot.wanted;
-    if (!isLeading(slot) || !slot.isOpened || awaitedEpoch === undefined) return undefined;
-    const known = this.#joinPoints.get(id);
-    if (known?.term === term && known.epoch === awaitedEpoch) return known;
-    const kept = this.#deps.manager.kept?.assignments.get(table)?.[number]?.replicas.find((one) => one.id === id);
-    if (kept?.awaitedEpoch !== awaitedEpoch) return undefined;
-    const point = { term, epoch: awaitedEpoch, index: slot.log.appendedIndex };
-    this.#joinPoints.set(id, point);
-    return point;
+    const { id, standing } = follower;
+    if (!isLeading(slot) || !slot.isOpened || standing.kind !== "awaited") return undefined;
+    let { joinPoint } = standing;
+    if (joinPoint?.term !== term) {
+      const kept = this.#deps.manager.kept?.assignments.get(table)?.[number]?.replicas.find((one) => one.id === id);
+      if (kept?.awaitedEpoch !== standing.epoch) return undefined;
+      joinPoint = { term, index: slot.log.appendedIndex };
+      follower.fixJoinPoint(joinPoint);
+    }
+    return follower.has(joinPoint.index) ? [table, number, term, id, standing.epoch] : undefined;
   }
 
   #ask(drops: readonly SetDrop[], joins: readonly SetJoin[]): void {
@@ -234,13 +219,14 @@ export class SetChanges {
     });
   }
 
-  #logFailure(node: NodeId, reason: DropReason): void {
+  #logFailure(node: NodeId, [reason, failed]: readonly [DropReason, readonly Marked[]]): void {
     if (this.#logged.has(node) || this.#isStopping) return;
     this.#logged.set(node, reason);
     const { logger, source } = this.#deps;
     const name = source.current()?.nodes.get(node)?.name ?? node;
+    const example = failed.find(({ follower }) => follower.debt !== undefined) ?? failed[0];
     logger.warn(
-      { node: name, reason },
+      { node: name, reason, follower: example?.follower.toString() },
       "a follower has failed; writes wait until the manager drops it from the in-sync set",
     );
   }

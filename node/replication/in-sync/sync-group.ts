@@ -18,7 +18,8 @@ import type { TableId } from "../../meta/ids.ts";
 import { RENEW_MS } from "../../meta/lease-rules.ts";
 import type { Leadership, SettleHeld, WriteStop } from "../../shard/replica/leaderships.ts";
 import type { ReplicaHost } from "../../shard/replica/replica-host.ts";
-import { CommitQueue, MAX_UNCOMMITTED_BYTES } from "../core/commit-queue.ts";
+import { type CommitQueue, MAX_UNCOMMITTED_BYTES } from "../core/commit-queue.ts";
+import { ReplyQueue } from "../core/reply-queue.ts";
 import type { SyncSlot } from "./sync-slot.ts";
 
 export interface SyncGroupDeps {
@@ -29,7 +30,7 @@ export interface SyncGroupDeps {
 }
 
 /** The first entry that the oldest unconfirmed turn waits for. */
-export interface AwaitedEntry {
+export interface BlockingEntry {
   readonly slot: SyncSlot;
   readonly index: number;
 }
@@ -42,36 +43,42 @@ export class SyncGroup implements Leadership {
   /** Whether a marked follower has failed, and its drop is due. New writes then wait, so that their outcome is never in doubt. */
   hasFailedFollower = false;
   readonly #deps: SyncGroupDeps;
-  readonly #queue = new CommitQueue<SyncSlot>();
+  readonly #replies: ReplyQueue<SyncSlot>;
+  readonly #queue: CommitQueue<SyncSlot>;
   readonly #withFewFollowers = new Set<SyncSlot>();
   readonly #withoutMembers = new Set<SyncSlot>();
   /** The number of the queue's last turn that is on this node's disk. */
   #syncedTurn = 0;
   #isSyncing = false;
   #syncRounds = 0;
-  #waitedRounds = 0;
-  #isStalled = false;
-  /** Set until the end of a turn in which the group has lost a slot with unconfirmed entries. */
-  #isInDoubt = false;
   #wasRefusing = false;
-  #isShort = false;
 
   constructor(table: TableId, deps: SyncGroupDeps) {
     this.table = table;
     this.#deps = deps;
+    this.#replies = new ReplyQueue({
+      owner: this,
+      unsettled: deps.host.leaderships.unsettled,
+      clock: deps.clock,
+      durations: deps.durations,
+      isCommitted: isReplicated,
+      onCommitted: confirm,
+      isLeased: () => deps.host.lease.isHeld,
+    });
+    this.#queue = this.#replies.turns;
   }
 
   get isIdle(): boolean {
-    return this.#queue.isEmpty && !this.#isInDoubt;
+    return this.#queue.isEmpty && !this.#replies.isClosed;
   }
 
   /** The entry that holds up the queue, or undefined if no follower does. */
-  get awaited(): AwaitedEntry | undefined {
-    return this.#queue.findMissing((slot, index) => slot.isReplicated(index) && !slot.awaitsCount(index));
+  get blockingEntry(): BlockingEntry | undefined {
+    return this.#queue.findMissing(isReplicated);
   }
 
   /** Whether the queue has unconfirmed entries of the slot. */
-  awaits(slot: SyncSlot): boolean {
+  hasEntriesOf(slot: SyncSlot): boolean {
     return this.#queue.has(slot);
   }
 
@@ -106,12 +113,10 @@ export class SyncGroup implements Leadership {
 
   /** Fails every reply that waits, and those of the current turn. They may show entries that are lost. */
   failReplies(): void {
-    const { unsettled } = this.#deps.host.leaderships;
-    this.#isInDoubt = true;
-    unsettled.add(this);
-    this.#queue.settleAll("lost");
+    this.#deps.host.leaderships.unsettled.add(this);
+    this.#replies.close("lost");
     void nextTurn().then(() => {
-      this.#isInDoubt = false;
+      this.#replies.isClosed = false;
       this.advance();
     });
   }
@@ -124,7 +129,7 @@ export class SyncGroup implements Leadership {
   findWriteStop(number: number, mayLeaveSlot: boolean): WriteStop | undefined {
     const few = this.#withFewFollowers;
     let stop: WriteStop | undefined;
-    if (this.#isStalled) stop = "stalled";
+    if (this.#replies.isStalled) stop = "stalled";
     else if (this.#isBlocked || this.#queue.sizeBytes >= MAX_UNCOMMITTED_BYTES) stop = "unconfirmed";
     else if (few.size > 0 && (mayLeaveSlot || few.has(this.slots.get(number) as SyncSlot))) stop = "fewFollowers";
     if (stop !== undefined) this.#wasRefusing = true;
@@ -136,13 +141,7 @@ export class SyncGroup implements Leadership {
   }
 
   hold(settle: SettleHeld): void {
-    if (this.#isInDoubt || (this.#isStalled && !this.#queue.isEmpty)) settle("lost");
-    else {
-      this.#queue.wait(settle);
-      if (!this.#queue.isCommitted) return;
-      this.#deps.host.leaderships.unsettled.add(this);
-      this.advance();
-    }
+    if (this.#replies.hold(settle)) this.advance();
   }
 
   noteEntry({ slot: number, term, index }: GroupLink, isNoop: boolean): void {
@@ -157,62 +156,34 @@ export class SyncGroup implements Leadership {
     this.#sync();
   }
 
-  /** Called when a follower of the slot has acknowledged entries, or its stream has opened or closed. */
-  noteFollower(slot: SyncSlot): void {
-    if (slot.wanted.minInSyncReplicas > 0 && this.slots.get(slot.log.slot) === slot)
-      include(this.#withFewFollowers, slot, slot.hasFewFollowers);
-    this.advance();
-  }
-
   /** Confirms the turns that are synced and replicated, and releases their replies. */
   advance(): void {
-    const queue = this.#queue;
-    const { clock, host, durations } = this.#deps;
-    for (let { sinceMs } = queue; sinceMs !== undefined && queue.firstTurn <= this.#syncedTurn;) {
-      const ends = queue.takeCommitted(this.#mayConfirm);
-      if (ends === undefined) break;
-      durations.add(clock.monotonicMs() - sinceMs);
-      for (const [slot, index] of ends) slot.confirm(index);
-      if (this.#isShort) queue.releaseReady("short");
-      else if (host.lease.isHeld) queue.releaseReady("kept");
-      this.#isShort = false;
-      this.#waitedRounds = 0;
-      this.#deps.onConfirmed();
-      sinceMs = queue.sinceMs;
-    }
-    if (queue.hasReady && host.lease.isHeld) queue.releaseReady("kept");
-    if (this.isIdle) host.leaderships.unsettled.delete(this);
-    if (this.#isStalled && queue.isEmpty && !this.#isBlocked) this.#isStalled = false;
+    const replies = this.#replies;
+    if (replies.advance(this.#syncedTurn)) this.#deps.onConfirmed();
+    if (replies.isStalled && this.#queue.isEmpty && !this.#isBlocked) replies.isStalled = false;
     if (this.#wasRefusing && this.#mayWrite) {
       this.#wasRefusing = false;
-      host.leaderships.notifyServing();
+      this.#deps.host.leaderships.notifyServing();
     }
   }
 
   /** Called when a follower that holds up the queue is making progress. */
   noteProgress(): void {
-    if (!this.hasFailedFollower) this.#waitedRounds = 0;
+    if (!this.hasFailedFollower) this.#replies.noteProgress();
   }
 
-  /**
-   * Call this in each heartbeat round. After `limitMs` without progress, it fails the waiting replies and refuses new writes.
-   * Rounds are counted and not time, so that a stall of this node is not blamed on the followers or the managers.
-   */
+  /** Call this in each heartbeat round. After `limitMs` without progress, it fails the waiting replies and refuses new writes. */
   noteRound(limitMs: number): void {
-    const queue = this.#queue;
-    if (queue.isEmpty && !this.#isBlocked && !this.#isStalled) {
-      this.#waitedRounds = 0;
+    const [queue, replies] = [this.#queue, this.#replies];
+    if (queue.isEmpty && !this.#isBlocked && !replies.isStalled) {
+      replies.noteProgress();
       return;
     }
     // Block on an overdue sync. The liveness probe then shows the stalled disk, and the followers take over.
     if (this.#isSyncing && ++this.#syncRounds * RENEW_MS >= LATE_SYNC_MS && this.#hasOthers)
       this.#deps.host.logSync.syncLate();
     const awaitsDisk = !queue.isCommitted && queue.firstTurn > this.#syncedTurn;
-    if (!awaitsDisk && !this.#isStalled && ++this.#waitedRounds * RENEW_MS >= limitMs) {
-      this.#isStalled = true;
-      queue.settleAll("lost");
-      this.#deps.host.leaderships.notifyServing();
-    }
+    if (!awaitsDisk && !replies.isStalled && replies.countRound(limitMs)) this.#deps.host.leaderships.notifyServing();
     this.advance();
   }
 
@@ -223,7 +194,7 @@ export class SyncGroup implements Leadership {
   /** Whether every write that had to wait may run now. Waiting writes also retry by themselves. */
   get #mayWrite(): boolean {
     const hasRoom = this.#queue.sizeBytes < MAX_UNCOMMITTED_BYTES;
-    return hasRoom && !this.#isStalled && !this.#isBlocked && this.#withFewFollowers.size === 0;
+    return hasRoom && !this.#replies.isStalled && !this.#isBlocked && this.#withFewFollowers.size === 0;
   }
 
   get #hasOthers(): boolean {
@@ -231,24 +202,9 @@ export class SyncGroup implements Leadership {
   }
 
   #add(slot: SyncSlot, index: number, sizeBytes: number): void {
-    const { leaderships } = this.#deps.host;
-    if (!this.#queue.isOpen) {
-      leaderships.unsettled.add(this);
-      leaderships.endTurnOf(this);
-    }
-    this.#queue.add({ slot, index }, sizeBytes, this.#nowMs);
+    if (!this.#queue.isOpen) this.#deps.host.leaderships.endTurnOf(this);
+    this.#replies.add({ slot, index }, sizeBytes);
   }
-
-  readonly #nowMs = (): number => this.#deps.clock.monotonicMs();
-
-  /** Without a set, a write waits for `minInSyncReplicas` followers until the group stalls. With one, no further follower can come. */
-  readonly #mayConfirm = (slot: SyncSlot, index: number): boolean => {
-    if (!slot.isReplicated(index)) return false;
-    if (!slot.isShort(index)) return true;
-    if (slot.awaitsCount(index) && !this.#isStalled) return false;
-    this.#isShort = true;
-    return true;
-  };
 
   #sync(): void {
     const turn = this.#queue.lastTurn;
@@ -264,6 +220,19 @@ export class SyncGroup implements Leadership {
     // The rejection can be ignored here, because a failed sync stops the node anyway.
     this.#deps.host.logSync.sync().then(goOn, () => undefined);
   }
+}
+
+function isReplicated(slot: SyncSlot, index: number): boolean {
+  return slot.isReplicated(index);
+}
+
+function confirm(ends: ReadonlyMap<SyncSlot, number>): "kept" | "short" {
+  let isShort = false;
+  for (const [slot, index] of ends) {
+    isShort ||= slot.isShort;
+    slot.confirm(index);
+  }
+  return isShort ? "short" : "kept";
 }
 
 function include<T>(set: Set<T>, member: T, isIncluded: boolean): void {

@@ -169,9 +169,9 @@ export class SyncLeaders {
     if (led === undefined) return;
     if (led.formerGroups.length > 0) {
       for (const former of led.formerGroups) former.advance();
-      led.formerGroups = led.formerGroups.filter((former) => former.awaits(led.slot));
+      led.formerGroups = led.formerGroups.filter((former) => former.hasEntriesOf(led.slot));
     }
-    led.group.noteFollower(led.slot);
+    led.group.advance();
   }
 
   #elect(led: Led): void {
@@ -179,7 +179,7 @@ export class SyncLeaders {
     if (!slot.hasUnconfirmed) this.#end(led, "consistent");
     else if (slot.state === "led") {
       slot.state = "electing";
-      slot.marked = [];
+      slot.followers = [];
       slot.log.holdAfter(Number.POSITIVE_INFINITY);
     }
   }
@@ -193,7 +193,7 @@ export class SyncLeaders {
     slot.state = "over";
     group.remove(slot);
     if (isLost) {
-      for (const former of formerGroups) if (former.awaits(slot)) former.failReplies();
+      for (const former of formerGroups) if (former.hasEntriesOf(slot)) former.failReplies();
       group.failReplies();
       this.#held.set(log, FLUSH_HOLD_MS / RENEW_MS);
     } else log.holdAfter(Number.POSITIVE_INFINITY);

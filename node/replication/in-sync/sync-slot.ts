@@ -11,11 +11,11 @@ import { assert } from "../../base/assert.ts";
 import type { UnconfirmedWrites } from "../../engine/transactions/unconfirmed-writes.ts";
 import type { ReplicaId } from "../../meta/ids.ts";
 import { isMarked } from "../../meta/topology/in-sync-set.ts";
-import type { Replica } from "../../meta/topology/topology.ts";
 import type { Leaderships } from "../../shard/replica/leaderships.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
-import type { ReplicationLeader } from "../streams/leader.ts";
+import type { Follower, ReplicationLeader } from "../streams/leader.ts";
+import { SetFollower } from "./set-follower.ts";
 
 /** A read searches the hashes one by one. With more unconfirmed records than this, every read of the slot waits. */
 const MAX_HASHES = 2048;
@@ -23,14 +23,14 @@ const MAX_HASHES = 2048;
 export interface SyncSlotDeps {
   readonly leaderships: Pick<Leaderships, "noteExposure">;
   /** Absent on a node without managers, whose slots have no followers. */
-  readonly leader?: Pick<ReplicationLeader, "followersOf" | "countFollowersAt"> | undefined;
+  readonly leader?: Pick<ReplicationLeader, "followersOf"> | undefined;
 }
 
 export class SyncSlot implements UnconfirmedWrites {
   readonly log: ReplicaLog;
   wanted: WantedReplica;
   /** The awaited followers and the members. */
-  marked: readonly Replica[] = [];
+  followers: readonly SetFollower[] = [];
   /**
    * - `led`: the slot's followers confirm its entries.
    * - `electing`: the table is becoming consistent. The entries are confirmed if this node wins the first election with them.
@@ -65,7 +65,11 @@ export class SyncSlot implements UnconfirmedWrites {
 
   use(wanted: WantedReplica): void {
     this.wanted = wanted;
-    this.marked = wanted.others.filter(isMarked);
+    this.followers = wanted.others.filter(isMarked).map((replica) => {
+      const follower = this.followers.find(({ id }) => id === replica.id) ?? new SetFollower(replica, this.#findFollower);
+      follower.mark(replica);
+      return follower;
+    });
   }
 
   get hasUnconfirmed(): boolean {
@@ -81,14 +85,19 @@ export class SyncSlot implements UnconfirmedWrites {
 
   /** Whether writes must wait for the set's first members. */
   get awaitsMembers(): boolean {
-    return this.wanted.synchrony === "on" && !this.wanted.hasSetMembers;
+    const { synchrony, minInSyncReplicas, hasSetMembers } = this.wanted;
+    return !hasSetMembers && (synchrony === "on" || minInSyncReplicas > 0);
   }
 
-  /** Whether the slot has fewer followers than `minInSyncReplicas`. Without a set, every streaming follower counts. */
+  /** Whether fewer followers than `minInSyncReplicas` are members. */
   get hasFewFollowers(): boolean {
-    const { minInSyncReplicas, hasSetMembers } = this.wanted;
-    if (minInSyncReplicas === 0) return false;
-    return (hasSetMembers ? this.#countMembers() : this.#countStreaming(0)) < minInSyncReplicas;
+    return this.followers.filter(({ standing }) => standing.kind === "member").length < this.wanted.minInSyncReplicas;
+  }
+
+  /** Whether the unconfirmed commands wait for fewer followers than `minInSyncReplicas`, because some were dropped. */
+  get isShort(): boolean {
+    const isFew = this.followers.length < this.wanted.minInSyncReplicas;
+    return isFew && this.state === "led" && this.#commandsIndex > this.confirmedIndex;
   }
 
   /** Records a new entry, and returns its size. */
@@ -118,32 +127,14 @@ export class SyncSlot implements UnconfirmedWrites {
     return index;
   }
 
-  /** Whether the follower has the log up to `index`, in this leader's present term. */
-  hasAcknowledged(replica: ReplicaId, index: number): boolean {
-    const track = this.#deps.leader?.followersOf(this.log)?.get(replica)?.track;
-    return track?.mode === "streaming" && track.appendedIndex >= index;
-  }
-
   /** Whether every follower that replies wait for has the log up to `index`. */
   isReplicated(index: number): boolean {
     const { log, state } = this;
     if (state === "over") return true;
     if (state === "electing") return log.isConsistent && log.isServing && this.isIntact;
     if (log.role !== "leader" || log.term !== this.wanted.term) return false;
-    for (const { id } of this.marked) if (!this.hasAcknowledged(id, index)) return false;
+    for (const follower of this.followers) if (!follower.has(index)) return false;
     return true;
-  }
-
-  /** Whether the unconfirmed commands up to `index` are on fewer followers than `minInSyncReplicas`. */
-  isShort(index: number): boolean {
-    const { minInSyncReplicas, hasSetMembers } = this.wanted;
-    if (minInSyncReplicas === 0 || this.state !== "led" || this.#commandsIndex <= this.confirmedIndex) return false;
-    return (hasSetMembers ? this.marked.length : this.#countStreaming(index)) < minInSyncReplicas;
-  }
-
-  /** Whether a slot without set members still waits for `minInSyncReplicas` followers, which may be any of them. */
-  awaitsCount(index: number): boolean {
-    return !this.wanted.hasSetMembers && this.isShort(index);
   }
 
   confirm(index: number): void {
@@ -181,14 +172,6 @@ export class SyncSlot implements UnconfirmedWrites {
     this.#opaqueIndex = this.log.appendedIndex;
   }
 
-  #countMembers(): number {
-    let count = 0;
-    for (const { isSetMember } of this.marked) if (isSetMember) count++;
-    return count;
-  }
-
-  #countStreaming(index: number): number {
-    const { table, slot } = this.log;
-    return this.#deps.leader?.countFollowersAt({ table, slot, index }) ?? 0;
-  }
+  readonly #findFollower = (replica: ReplicaId): Readonly<Follower> | undefined =>
+    this.#deps.leader?.followersOf(this.log)?.get(replica);
 }

@@ -47,8 +47,8 @@ export interface ReplicationFollowerDeps {
   readonly findLog: (table: TableId, slot: number) => ReplicaLog | undefined;
   /** Whether a table's transactions can span slots, as in a `Together` table. Defaults to false. */
   readonly wantsTogether?: (table: TableId) => boolean;
-  /** Returns the slot's leader in the topology. By default, all slots count as having the same one. */
-  readonly assignedLeaderOf?: (table: TableId, slot: number) => NodeId | undefined;
+  /** Returns the slots that have the same leader as this one in the topology, including itself. */
+  readonly listSiblings?: (table: TableId, slot: number) => readonly number[];
   /** Returns when a node last answered, in monotonic ms. Defaults to the current time. */
   readonly heardMs?: (node: NodeId) => number | undefined;
   /** Whether the replica is a learner. Defaults to false. */
@@ -139,7 +139,7 @@ export class ReplicationFollower {
     const { heardMs = () => deps.clock.monotonicMs() } = deps;
     this.gate = new GroupGate({
       wantsTogether: () => false,
-      assignedLeaderOf: () => undefined,
+      listSiblings: (_, slot) => [slot],
       ...deps,
       leaderHeardMs: ({ table, slot }) => heardMs(this.leaderOf(table, slot) as NodeId) ?? Number.NEGATIVE_INFINITY,
       findStream: (table, slot) => this.streamOf(table, slot),
@@ -406,11 +406,11 @@ export class ReplicationFollower {
     this.#deps.defer(() => {
       streams.isDeferred = false;
       const acks: StreamAck[] = [];
-      let isAwaited = false;
+      let isLeaderWaiting = false;
       for (const stream of streams.toAcknowledge) {
         const ack = stream.acknowledged;
         acks.push(ack);
-        isAwaited ||= stream.log.hasSetMembers;
+        isLeaderWaiting ||= stream.log.hasSetMembers;
         if (ack.durableIndex < ack.appendedIndex) streams.undurable.set(stream, ack.durableIndex);
         else streams.undurable.delete(stream);
       }
@@ -420,7 +420,7 @@ export class ReplicationFollower {
         channel.send("binlogSyncAck", 0, { streams: acks.slice(at, at + MAX_ACKS_PER_MESSAGE) });
       }
       // A synchronous leader's replies wait for this message.
-      if (isAwaited) channel.flush?.();
+      if (isLeaderWaiting) channel.flush?.();
     });
   }
 }

@@ -6,7 +6,7 @@
  * Invariants
  * 1. All streams deliver entries in the leader's order, so the oldest held group always becomes complete.
  * 2. A group does not wait for a slot that is receiving a snapshot. That slot is then torn until it has caught up.
- *    After a snapshot or a truncation in one slot, all of the table's slots with the same leader are torn.
+ *    After a snapshot or a truncation in one slot, all of the table's slots that had the same leader then are torn.
  *    A failover does not choose a node with a torn slot, and a new leader does not fetch snapshots from it.
  * 3. A replica that fetches entries before it leads never appends only part of a group.
  */
@@ -14,7 +14,7 @@
 import { assert } from "../../base/assert.ts";
 import type { Clock, Timer } from "../../base/clock.ts";
 import type { GroupLink } from "../../binlog/group-link.ts";
-import type { NodeId, TableId } from "../../meta/ids.ts";
+import type { TableId } from "../../meta/ids.ts";
 import { REDIS_SLOT_COUNT } from "../../meta/slot.ts";
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import { slotKey } from "../channel.ts";
@@ -50,7 +50,8 @@ export interface GroupGateDeps {
   readonly findLog: (table: TableId, slot: number) => ReplicaLog | undefined;
   readonly streams: () => Iterable<GatedStream>;
   readonly wantsTogether: (table: TableId) => boolean;
-  readonly assignedLeaderOf: (table: TableId, slot: number) => NodeId | undefined;
+  /** Returns the slots that have the same leader as this one, including itself. */
+  readonly listSiblings: (table: TableId, slot: number) => readonly number[];
   /** When the node that the replica follows last answered, monotonic ms. */
   readonly leaderHeardMs: (log: ReplicaLog) => number;
   /** Called when slots of the replica's table become torn. */
@@ -87,15 +88,12 @@ export class GroupGate {
   readonly #owed = new Map<number, GroupLink>();
   /** The entries at which a future leader's fetch is stuck permanently, because another part of their transaction is lost. */
   readonly #deadEnds = new WeakSet<HeldHead>();
-  /** For each table, the slot of each snapshot or truncation, oldest first. */
-  readonly #jumps = new Map<TableId, number[]>();
-  /**
-   * These maps show whether a replica has caught up since its table's last snapshot or truncation.
-   * `#openedAt` holds the count of those events when each stream was opened. It is copied to `#provenAt` when the stream catches up.
-   * A replica can be torn only while its `#provenAt` is below the current count.
-   */
+  /** Counts the snapshots and truncations (jumps) on this node. */
+  #jumpCount = 0;
+  /** The number of the last jump that has torn each replica. It is removed when a stream that opened later catches up. */
+  readonly #tornAt = new WeakMap<ReplicaLog, number>();
+  /** The value of `#jumpCount` when each stream was opened. */
   readonly #openedAt = new WeakMap<GatedStream, number>();
-  readonly #provenAt = new WeakMap<ReplicaLog, number>();
   #timer: Timer | undefined;
 
   constructor(deps: GroupGateDeps) {
@@ -112,7 +110,7 @@ export class GroupGate {
 
   /** Whether the slot may lack its part of a transaction that another slot here has. */
   isTorn(log: ReplicaLog): boolean {
-    return this.#isOwed(log) || this.#isBehindJump(log);
+    return this.#isOwed(log) || this.#tornAt.has(log);
   }
 
   /**
@@ -124,19 +122,26 @@ export class GroupGate {
   }
 
   noteOpened(stream: GatedStream): void {
-    this.#openedAt.set(stream, this.#countJumps(stream.log.table));
+    this.#openedAt.set(stream, this.#jumpCount);
   }
 
   noteCaughtUp(stream: GatedStream): void {
-    this.#provenAt.set(stream.log, this.#openedAt.get(stream) ?? 0);
+    if (!this.#predatesJump(stream)) this.#tornAt.delete(stream.log);
   }
 
-  /** Records a jump: a snapshot or a truncation has moved this slot to a different point in time than the table's other slots. */
+  /**
+   * Records a jump: a snapshot or a truncation has moved this slot to a different point in time than the table's other slots.
+   * Slots with different leaders share no transaction, so they are not torn.
+   */
   noteJump(log: ReplicaLog): void {
     const { table } = log;
     if (!this.#deps.wantsTogether(table)) return;
     this.#deps.onTear?.(log);
-    this.#jumps.getOrInsert(table, []).push(log.slot);
+    this.#jumpCount++;
+    for (const slot of this.#deps.listSiblings(table, log.slot)) {
+      const sibling = this.#deps.findLog(table, slot);
+      if (sibling !== undefined) this.#tornAt.set(sibling, this.#jumpCount);
+    }
     this.#scheduleRecheck();
   }
 
@@ -226,22 +231,8 @@ export class GroupGate {
     return isLate || other?.state === "copying" || this.#owed.has(slotKey(log.table, log.slot)) ? "owed" : "awaited";
   }
 
-  /**
-   * Whether a slot with the same leader has jumped since this one last caught up.
-   * Slots with different leaders fail over separately, so this node's copy of one does not matter for the other.
-   */
-  #isBehindJump(log: ReplicaLog): boolean {
-    const { assignedLeaderOf } = this.#deps;
-    const { table, slot } = log;
-    const jumps = this.#jumps.get(table);
-    if (jumps === undefined) return false;
-    for (let at = jumps.length - 1; at >= (this.#provenAt.get(log) ?? 0); at--)
-      if (assignedLeaderOf(table, jumps[at] as number) === assignedLeaderOf(table, slot)) return true;
-    return false;
-  }
-
-  #countJumps(table: TableId): number {
-    return this.#jumps.get(table)?.length ?? 0;
+  #predatesJump(stream: GatedStream): boolean {
+    return (this.#openedAt.get(stream) ?? 0) < (this.#tornAt.get(stream.log) ?? 0);
   }
 
   #isOwed(log: ReplicaLog): boolean {
@@ -280,18 +271,17 @@ export class GroupGate {
   }
 
   /**
-   * Reopens the streams that were opened before their table's last snapshot or truncation.
+   * Reopens the streams that were opened before the snapshot or truncation that has torn their slot.
    * On a new stream, the leader reports its current last index, which is at least as recent as that event.
    * A slot that reaches this index has its part of every earlier transaction, and is no longer torn.
    */
   #reopenUnproven(): void {
-    if (this.#jumps.size === 0) return;
+    if (this.#jumpCount === 0) return;
     const streams = [...this.#deps.streams()];
     const copied = new Set(streams.filter(({ state }) => state === "copying").map(({ log }) => log.table));
     for (const stream of streams) {
       const { table } = stream.log;
-      const isStale = (this.#openedAt.get(stream) ?? 0) < this.#countJumps(table);
-      if (!isStale || stream.isFetch || stream.state === "disconnected") continue;
+      if (!this.#predatesJump(stream) || stream.isFetch || stream.state === "disconnected") continue;
       if (stream.state === "streaming" && !copied.has(table)) stream.reopen();
       else this.#scheduleRecheck();
     }

@@ -317,7 +317,7 @@ export class LeaderStream {
     const { outlet, id, log, track, term, onProgress } = this.#options;
     assert(last.index <= log.last.index, "a follower is never ahead of its leader's log");
     track.begin(last.index, this.#windowBytes);
-    track.isAwaited = this.#options.learner !== undefined;
+    track.keepsLog = this.#options.learner !== undefined;
     if (this.#options.learner !== undefined) this.#usedBytes = log.appendedBytes;
     outlet.send("binlogSync", id, { term, lastIndex: log.last.index, entries: [] });
     if (last.index >= log.last.index) track.hasCaughtUp = true;

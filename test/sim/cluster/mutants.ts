@@ -304,7 +304,6 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     file: "node/replication/consensus/led-group.ts",
     edits: [
       ["if (nowMs < this.#grantedUntilMs) return true;", "if (this.#world.host.lease.isHeld) return true;"],
-      withoutAssertion('assert(nowMs < this.#grantedUntilMs, "a reply leaves only while a majority\'s grants last");'),
     ],
     foundBy: /^stale read/,
     story: "consistent/hiddenLeader",

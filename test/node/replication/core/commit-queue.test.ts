@@ -27,7 +27,7 @@ it("ticks are committed in order, each once a majority has its entries in all sl
       [1, 1],
     ]),
   );
-  queue.releaseReady("kept");
+  queue.releaseReady();
   expect(settled).toEqual([[0, true]]);
   expect(queue).toMatchObject({ entryCount: 1, sizeBytes: 10, sinceMs: 1 });
 });
@@ -40,11 +40,11 @@ it("the entries of a tick are not committed before the tick ends", () => {
 
 it("a read waits for earlier uncommitted writes, and fails exactly once if they fail", () => {
   const { queue, settled } = queueOf([[0, 1]], []);
-  queue.releaseReady("kept");
+  queue.releaseReady();
   expect(settled).toEqual([]);
   queue.settleAll("lost");
   queue.takeCommitted(() => true);
-  queue.releaseReady("kept");
+  queue.releaseReady();
   expect(settled).toEqual([
     [0, false],
     [1, false],

@@ -29,8 +29,6 @@ const STALL_MS = failoverWaitMsOf(undefined) + 500;
 const UNKNOWN = `-${UNCOMMITTED_WRITE}\r\n`;
 const POPPED = "*2\r\n$1\r\nb\r\n$1\r\nx\r\n";
 const SPREAD = { leaders: undefined };
-/** A table with `minInSyncReplicas` before it has an in-sync set. */
-const COUNTED = { marks: ["out", "out"], table: { synchrony: undefined, minInSyncReplicas: 1 } } as const;
 
 const WRITES: readonly (readonly [string, string])[] = [
   ["INCR b\r\nSTRLEN b\r\nINCR a\r\nPING\r\nEXISTS c\r\nINCR a\r\n", ":1\r\n:1\r\n:1\r\n+PONG\r\n:0\r\n:2\r\n"],
@@ -75,7 +73,6 @@ describe.each([0, 2])("a client of node %i", (node) => {
   it.each([
     ["a Together table", {}],
     ["a Spread table", { table: SPREAD }],
-    ["a table that counts minInSyncReplicas", COUNTED],
   ])("gets no reply before both the leader's sync and the follower's acknowledgement, in %s", async (_, options) => {
     const cluster = await SyncNodes.open(options);
     const { files } = cluster.leader;
@@ -627,24 +624,29 @@ describe("with minInSyncReplicas", () => {
     await client.expect(`-${UNREPLICATED_WRITE}\r\n`);
   });
 
-  it("but without a set, a write waits beyond its timeout as long as the follower is known to be busy", async () => {
-    const cluster = await SyncNodes.open(COUNTED);
-    const { blocked } = cluster.leader.peering.replication.setChanges.owed;
-    blocked.probe = async () => true;
+  it("that reply waits for the lease too", async () => {
+    const cluster = await SyncNodes.open({ table });
+    const { lease } = cluster.leader.plane.replicas;
     cluster.holdAcks();
-    const client = await cluster.write(cluster.client(), "INCR b\r\n");
-    await cluster.write(client, "INCR b\r\n");
-    await cluster.pass(STALL_MS + 2000);
-    cluster.releaseOneAck();
-    await client.expect(":1\r\n");
-    blocked.probe = async () => false;
-    await cluster.pass(2 * STALL_MS);
-    await client.expect(UNKNOWN);
+    const client = await cluster.write(cluster.client(), `MULTI\r\nINCR b\r\nEXEC\r\n`);
+    const reader = cluster.client().send("GET b\r\n");
+    await cluster.settle();
+    lease.set(Number.NEGATIVE_INFINITY);
+    cluster.mark(["member", "out"]);
+    await cluster.settle();
+    expect([withoutQueued(client.received), reader.received]).toEqual(["", ""]);
+    lease.set(Number.POSITIVE_INFINITY);
+    await reader.expect("$1\r\n1\r\n");
+    await client.until(() => withoutQueued(client.received) === `-${UNREPLICATED_WRITE}\r\n`);
   });
 
-  it("but without a set, writes get NOREPLICAS once no follower is streaming", async () => {
-    const cluster = await SyncNodes.open(COUNTED);
-    await cluster.finish(cluster.nodes.stopNode(cluster.nodes.node(1)));
-    await cluster.finish(cluster.client().send("INCR b\r\nEXISTS b\r\n").expect(`-${NO_REPLICAS}\r\n:0\r\n`));
+  it("a table that is becoming synchronous holds its writes until its set has members", async () => {
+    const cluster = await SyncNodes.open({ marks: ["out", "out"], table: { ...table, synchrony: "joining" } });
+    const before = cluster.leader.entryCount;
+    const client = cluster.client().send("INCR b\r\n");
+    await cluster.pass(3000);
+    expect([client.received, cluster.leader.entryCount]).toEqual(["", before]);
+    cluster.mark(["member", "member"]);
+    await cluster.finish(client.expect(":1\r\n"));
   });
 });

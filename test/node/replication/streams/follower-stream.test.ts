@@ -67,7 +67,7 @@ beforeEach(async () => {
         findLog: () => replica,
         streams: () => [],
         wantsTogether: () => false,
-        assignedLeaderOf: () => undefined,
+        listSiblings: (_, slot) => [slot],
         leaderHeardMs: () => 0,
       }),
       isLearner: () => false,

@@ -42,7 +42,7 @@ async function start(slotCount: number) {
     ...deps,
     findLog: (table, slot) => own.host.find(table, slot),
     wantsTogether: () => true,
-    assignedLeaderOf: (_, slot) => leaders[slot],
+    listSiblings: (_, slot) => [...leaders.keys()].filter((other) => leaders[other] === leaders[slot]),
     heardMs: () => silentSinceMs ?? clock.monotonicMs(),
   });
   follower.onOpen(channel);
@@ -176,13 +176,20 @@ it("a snapshot of one slot marks every slot as torn until that slot catches up a
   expect(torn()).toEqual([true, false]);
 });
 
-it("a snapshot of one slot marks another slot as torn only while the two have the same leader", async () => {
+it("a snapshot of one slot does not tear a slot that had another leader then", async () => {
   await follow([0, 1]);
   for (const slot of [0, 1]) await send(slot);
   leaders[0] = nodeIdOf(2);
   follower.gate.noteJump(own.replica(0));
-  expect(torn()).toEqual([true, false]);
   leaders[1] = nodeIdOf(2);
+  expect(torn()).toEqual([true, false]);
+});
+
+it.each([0, 1])("a slot that a snapshot has torn stays torn when slot %i changes its leader", async (changed) => {
+  await follow([0, 1]);
+  for (const slot of [0, 1]) await send(slot);
+  follower.gate.noteJump(own.replica(0));
+  leaders[changed] = nodeIdOf(2);
   expect(torn()).toEqual([true, true]);
 });
 

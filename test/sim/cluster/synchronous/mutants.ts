@@ -12,13 +12,13 @@ const UNSAFE = /^(incomplete member|unsafe leader|lost write|vanished read)/;
 export const SYNCHRONOUS_MUTANTS: Readonly<Record<string, Mutant>> = {
   "reply-before-follower": {
     file: SYNC_SLOT,
-    edits: [["if (!this.hasAcknowledged(id, index)) return false;", ";"]],
+    edits: [["if (!follower.has(index)) return false;", ";"]],
     foundBy: UNSAFE,
     story: "synchronous/leaderFails",
   },
   "reply-before-sync": {
     file: SYNC_GROUP,
-    edits: [[" && queue.firstTurn <= this.#syncedTurn", ""]],
+    edits: [["replies.advance(this.#syncedTurn)", "replies.advance()"]],
     foundBy: /^unsynced write/,
     story: "synchronous/lateLeader",
   },
@@ -26,8 +26,8 @@ export const SYNCHRONOUS_MUTANTS: Readonly<Record<string, Mutant>> = {
     file: "node/replication/in-sync/set-changes.ts",
     edits: [
       [
-        "drops.push([table, number, term, replica.id, reason]);",
-        "{ drops.push([table, number, term, replica.id, reason]); slot.marked = slot.marked.filter((one) => one !== replica); }",
+        "drops.push([table, number, term, follower.id, reason]);",
+        "{ drops.push([table, number, term, follower.id, reason]); slot.followers = slot.followers.filter((one) => one !== follower); }",
       ],
     ],
     foundBy: UNSAFE,
