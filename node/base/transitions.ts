@@ -30,6 +30,8 @@ export const TRANSITIONS = [
   { name: "restoredStanding", introducedIn: "0.9.0" },
   /** A leader can ask a follower to sync its log at once. 0.8.0 does not know that message, and syncs by its own policy. */
   { name: "fsyncAsk", introducedIn: "0.9.0" },
+  /** Forwarded writes have tickets, and their leaders log receipts. 0.8.0 can read neither. */
+  { name: "receipts", introducedIn: "0.9.0" },
 ] as const;
 
 export type Transition = (typeof TRANSITIONS)[number]["name"];

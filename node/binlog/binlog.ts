@@ -13,6 +13,8 @@ import { type LogIndex, type Segment, SlotLog } from "./log-index.ts";
 import { LogLoader } from "./log-loader.ts";
 import type { RaftStates } from "./raft-states.ts";
 import { LogReader } from "./reader.ts";
+import { GapMark } from "./receipts/gap-mark.ts";
+import { ReceiptIndex } from "./receipts/receipt-index.ts";
 import { type RecoveryOptions, recoverLog } from "./recovery.ts";
 import type { LogIdentity } from "./segment.ts";
 import { prepareLogDirectory, Staging } from "./staging.ts";
@@ -50,6 +52,7 @@ export class Binlog {
   readonly identity: LogIdentity;
   readonly index: LogIndex;
   readonly raftStates: RaftStates;
+  readonly receipts: ReceiptIndex;
   readonly syncer: LogSyncer;
   readonly writer: LogWriter;
   readonly reader: LogReader;
@@ -68,7 +71,8 @@ export class Binlog {
   constructor(options: BinlogOptions, deps: BinlogDeps) {
     const { files, account = new TimeAccount(deps.clock) } = deps;
     prepareLogDirectory(files, options.directory);
-    const recovered = recoverLog(options, files);
+    this.receipts = new ReceiptIndex(deps.clock, new GapMark(options.directory, files));
+    const recovered = recoverLog(options, files, this.receipts);
     const tail = new LogTail(options.tailBytes ?? DEFAULT_TAIL_BYTES);
     const largeBodies = new LargeBodies(files, new Pace(account, "replay"), deps.memory);
     this.#staging = new Staging(options.directory, files, deps.clock);
@@ -96,6 +100,7 @@ export class Binlog {
         staging: this.#staging,
         syncer: this.syncer,
         raftStates: this.raftStates,
+        receipts: this.receipts,
         unstoredPositions: deps.unstoredPositions,
       },
     );

@@ -11,7 +11,8 @@
 
 import type { Argv } from "../base/argv.ts";
 import { readU16, readU32 } from "../base/bytes/bytes.ts";
-import { GROUP_LINK_BYTES, type GroupLink, isGrouped } from "./group-link.ts";
+import { FLAG_GROUPED, GROUP_LINK_BYTES, type GroupLink, isGrouped } from "./group-link.ts";
+import { FLAG_RECEIPT, hasReceipt, RECEIPT_FIELD_BYTES, type Receipt, readReplyBytes } from "./receipts/receipt.ts";
 import { FLAG_SOURCED, SOURCE_TRAILER_BYTES } from "./source-trailer.ts";
 
 export const ENTRY_HEADER_BYTES = 48;
@@ -56,6 +57,7 @@ export interface EntryCommands {
   readonly commands: readonly { readonly argv: Argv }[];
   /** If the entry belongs to a group, the link to the group's next entry. */
   readonly link?: GroupLink | undefined;
+  readonly receipt?: Receipt | undefined;
   /** Whether the arguments will never change again. If so, the log writes the long arguments without copying them. */
   readonly isLent?: boolean | undefined;
 }
@@ -185,10 +187,21 @@ export function readCommand(
   return at;
 }
 
-/** The size of the group link or the source trailer that the entry's flags announce, or 0. */
+/** The size of what follows the entry's commands: a source trailer, or a receipt and a group link, as its flags announce. */
 export function trailerBytesOf(body: Buffer): number {
-  if (isGrouped(body)) return GROUP_LINK_BYTES;
-  return body[1] === FLAG_SOURCED ? SOURCE_TRAILER_BYTES : 0;
+  if (body[1] === FLAG_SOURCED) return SOURCE_TRAILER_BYTES;
+  return (hasReceipt(body) ? RECEIPT_FIELD_BYTES + readReplyBytes(body) : 0) + (isGrouped(body) ? GROUP_LINK_BYTES : 0);
+}
+
+/** Whether the entry has commands. One of KIND_COMMANDS has none if it only carries a receipt, or belongs to a ring that does. */
+export function hasCommands(body: Buffer): boolean {
+  return body[0] === KIND_COMMANDS && readU32(body, 44) > 0;
+}
+
+function hasKnownFlags(kind: number, flags: number): boolean {
+  if (flags === 0) return true;
+  if (flags === FLAG_SOURCED || flags === FLAG_GROUPED) return kind === KIND_COMMANDS || kind === KIND_NOOP;
+  return kind === KIND_COMMANDS && (flags & ~FLAG_GROUPED) === FLAG_RECEIPT;
 }
 
 /** Whether `body` has the form of an entry: a known kind, a header, and commands that fill it exactly. It fills `scratch.header`. */
@@ -199,19 +212,18 @@ export function isWellFormedEntry(
   if (body.length < ENTRY_HEADER_BYTES) return false;
   const { header, argv } = scratch;
   readHeaderOf(body, header);
+  if (!hasKnownFlags(header.kind, body[1] as number)) return false;
   const trailerBytes = trailerBytesOf(body);
-  if (body[1] !== 0 && !(trailerBytes > 0 && (header.kind === KIND_COMMANDS || header.kind === KIND_NOOP)))
-    return false;
   switch (header.kind) {
     case KIND_COMMANDS: {
-      if (header.count === 0) return false;
+      if (header.count === 0 && !isGrouped(body) && !hasReceipt(body)) return false;
       const out = { buf: body };
       let at = ENTRY_HEADER_BYTES;
       for (let i = 0; i < header.count && at >= 0; i++) {
         at = readCommand(out, { at, end: body.length }, argv);
         if (argv.count === 0) return false;
       }
-      return at === body.length - trailerBytes;
+      return at >= 0 && at === body.length - trailerBytes;
     }
     case KIND_RAFT_STATE:
       return body.length === ENTRY_HEADER_BYTES + 8;

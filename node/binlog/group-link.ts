@@ -5,7 +5,7 @@
  * - In a consistent table, a no-op can link to an entry that it depends on.
  *   A new leader keeps the no-op only if it has that entry.
  *
- * The link follows the commands of an entry with FLAG_GROUPED.
+ * The link ends an entry with FLAG_GROUPED.
  * Grammar: slot u16 · term u64 · index u64.
  * Example: entry 7 of term 2 in slot 5 → 00 05  00 00 00 00 00 00 00 02  00 00 00 00 00 00 00 07.
  */
@@ -30,7 +30,7 @@ export function writeGroupLink(buf: Buffer, at: number, { slot, term, index }: G
 }
 
 export function isGrouped(body: Buffer): boolean {
-  return body[1] === FLAG_GROUPED;
+  return ((body[1] as number) & FLAG_GROUPED) !== 0;
 }
 
 /** Reads the link of a well-formed entry that belongs to a group. */

@@ -25,8 +25,8 @@ export function appendGroup(writer: LogWriter, stamp: EntryStamp, members: reado
   const links = members.map(({ log }) => ({ slot: log.slot, term: log.leadTerm, index: log.index + 1 }));
   appendAsOne(writer, () => {
     for (let i = 0; i < members.length; i++) {
-      const { log, commands, isLent } = members[i] as SlotCommands;
-      writer.appendAll(log, stamp, { commands, isLent, link: links[(i + 1) % links.length] });
+      const { log, commands, receipt, isLent } = members[i] as SlotCommands;
+      writer.appendAll(log, stamp, { commands, receipt, isLent, link: links[(i + 1) % links.length] });
     }
   });
 }

@@ -11,6 +11,7 @@ import { copyRange } from "../base/bytes/bytes.ts";
 import { crc32 } from "../base/bytes/crc32.ts";
 import { commandWord, ENTRY_HEADER_BYTES } from "./entry.ts";
 import { GROUP_LINK_BYTES, type GroupLink, writeGroupLink } from "./group-link.ts";
+import { encodeReceipt, type Receipt } from "./receipts/receipt.ts";
 import { STAGED_FROM_BYTES, type StagedFile, type Staging } from "./staging.ts";
 
 /** The number of bytes that one step copies, checksums or writes. That takes about a millisecond. */
@@ -39,6 +40,8 @@ export class PreparedCommands {
   sizeBytes = 0;
   crc = 0;
   staged: StagedFile | undefined;
+  /** The ticket of the receipt that `addReceipt` has appended. */
+  ticket: Receipt["ticket"] | undefined;
   #stage: Stage | undefined;
   readonly #steps: Generator<void>;
   /** A buffer that collects length prefixes and short arguments, so that they need only one write. `#packedBytes` of it are used. */
@@ -59,6 +62,15 @@ export class PreparedCommands {
   /** Does a bounded amount of the work. True when all is done. */
   step(): boolean {
     return this.#steps.next().done === true;
+  }
+
+  /** Runs the remaining steps, and appends the receipt to the payload. */
+  addReceipt(receipt: Receipt): void {
+    while (!this.step());
+    const bytes = encodeReceipt(receipt);
+    this.ticket = receipt.ticket;
+    if (this.staged !== undefined) this.#stage?.staging.write(this.staged, bytes);
+    this.#addPiece(bytes);
   }
 
   /** Runs the remaining steps, and appends the link to the payload. The payload must not have been staged. */

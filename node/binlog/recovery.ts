@@ -36,6 +36,8 @@ import {
 } from "./local-record.ts";
 import { LogIndex, type Segment, SlotLog } from "./log-index.ts";
 import { RaftStates } from "./raft-states.ts";
+import { hasReceipt, readTicket } from "./receipts/receipt.ts";
+import type { ReceiptIndex } from "./receipts/receipt-index.ts";
 import {
   checkIdentity,
   decodeSegmentHeader,
@@ -76,9 +78,9 @@ export interface RecoveredLog {
   readonly entryCount: number;
 }
 
-/** Reads the log in `directory`, which exists. */
-export function recoverLog(options: RecoveryOptions, files: FileSystem): RecoveredLog {
-  return new Recovery(options, files).run();
+/** Reads the log in `directory`, which exists, and adds its receipts to `receipts`. */
+export function recoverLog(options: RecoveryOptions, files: FileSystem, receipts?: ReceiptIndex): RecoveredLog {
+  return new Recovery(options, files, receipts).run();
 }
 
 interface SlotScan {
@@ -110,6 +112,7 @@ const NOTHING = { term: 0, index: 0, crc: 0 };
 class Recovery {
   readonly #options: RecoveryOptions;
   readonly #files: FileSystem;
+  readonly #receipts: ReceiptIndex | undefined;
   readonly #index = new LogIndex();
   readonly #raftStates = new RaftStates();
   readonly #scans = new Map<SlotLog, SlotScan>();
@@ -118,7 +121,8 @@ class Recovery {
   #cutBytes = 0;
   #entryCount = 0;
 
-  constructor(options: RecoveryOptions, files: FileSystem) {
+  constructor(options: RecoveryOptions, files: FileSystem, receipts: ReceiptIndex | undefined) {
+    this.#receipts = receipts;
     this.#options = options;
     this.#files = files;
     for (const [{ table, slot }, stored] of options.storedSlots) {
@@ -281,6 +285,7 @@ class Recovery {
     log.crc = previousCrc;
     log.advance(place.segment, place.offset);
     log.crc = place.crc;
+    if (hasReceipt(body)) this.#receipts?.note(log, readTicket(body));
     this.#entryCount++;
   }
 

@@ -3,6 +3,7 @@
  * - Recovery, until their effects are safely on disk in the database.
  * - Followers that have not acknowledged them, up to `followerBytes`. A follower that lags further gets a snapshot.
  * - Followers that are receiving a snapshot, up to the larger `copyBytes`. The snapshot is useless without the entries after it.
+ * - Receipts that their senders may still ask for, up to `receiptBytes`.
  * - The archive, up to `archiveBytes` on the disk and `archiveIndexBytes` in memory. Beyond that the archive gets a gap.
  *
  * Segments are deleted oldest first. The segment that is being written is never deleted.
@@ -21,6 +22,8 @@ export interface RetentionSlot {
   readonly copiesNeedFrom: number;
   /** The lowest index that the archive lacks. Absent in a table that is not archived. */
   readonly archiveNeedsFrom?: number | undefined;
+  /** The lowest index with a receipt that may still be asked for. */
+  readonly receiptsNeedFrom?: number | undefined;
 }
 
 export interface RetentionLimits {
@@ -28,6 +31,8 @@ export interface RetentionLimits {
   readonly followerBytes: number;
   /** The most bytes of log that are kept for followers that are receiving a snapshot. */
   readonly copyBytes: number;
+  /** The most bytes of log that are kept for receipts. The default is `followerBytes`. */
+  readonly receiptBytes?: number;
   /** The maximum size of the log that is kept for entries that are not archived yet. */
   readonly archiveBytes: number;
   /** The most memory that the index of that log may take, counted by `Segment.indexBytes`. */
@@ -44,6 +49,8 @@ export interface RetentionDecision {
   readonly keepFrom: Segment;
   /** The oldest segment that would be kept without an archive. */
   readonly neededFrom: Segment;
+  /** Whether a segment before `keepFrom` has a receipt that may still be asked for. */
+  readonly losesReceipts: boolean;
   /** The slots to flush so that old segments can be deleted. The slot that needs the oldest segment comes first. */
   readonly flushFirst: readonly SlotLog[];
 }
@@ -65,19 +72,25 @@ export function decideRetention(
   const pinnedKeep = oldestWithin(segments, limits.pinnedBytes).firstSequence;
   let neededFrom = current.firstSequence;
   let unarchivedFrom = current.firstSequence;
+  let receiptsFrom = current.firstSequence;
   const pins: { readonly log: SlotLog; readonly segment: number }[] = [];
-  for (const { log, durableIndex, followersNeedFrom, copiesNeedFrom, archiveNeedsFrom } of slots) {
+  for (const { log, durableIndex, followersNeedFrom, copiesNeedFrom, archiveNeedsFrom, receiptsNeedFrom } of slots) {
     const recovery = oldestHolding(log, durableIndex + 1);
     const followers = oldestHolding(log, followersNeedFrom);
     const copies = oldestHolding(log, copiesNeedFrom);
     neededFrom = Math.min(neededFrom, recovery, Math.max(followers, followersKeep), Math.max(copies, copiesKeep));
     if (archiveNeedsFrom !== undefined) unarchivedFrom = Math.min(unarchivedFrom, oldestHolding(log, archiveNeedsFrom));
+    if (receiptsNeedFrom !== undefined) receiptsFrom = Math.min(receiptsFrom, oldestHolding(log, receiptsNeedFrom));
     if (recovery < pinnedKeep) pins.push({ log, segment: recovery });
   }
   pins.sort((a, b) => a.segment - b.segment);
   const segmentAt = (sequence: number) => segments.find(({ firstSequence }) => firstSequence >= sequence) ?? current;
+  const receiptsKeep = oldestWithin(segments, limits.receiptBytes ?? limits.followerBytes).firstSequence;
+  neededFrom = Math.min(neededFrom, Math.max(receiptsFrom, receiptsKeep));
+  const keepFrom = segmentAt(Math.min(neededFrom, Math.max(unarchivedFrom, archiveKeeps)));
   return {
-    keepFrom: segmentAt(Math.min(neededFrom, Math.max(unarchivedFrom, archiveKeeps))),
+    keepFrom,
+    losesReceipts: receiptsFrom < keepFrom.firstSequence,
     neededFrom: segmentAt(neededFrom),
     flushFirst: pins.map((pin) => pin.log),
   };

@@ -49,6 +49,14 @@ import {
 } from "./local-record.ts";
 import type { Segment, SlotLog, SlotPosition } from "./log-index.ts";
 import { PreparedCommands } from "./prepared-commands.ts";
+import {
+  FLAG_RECEIPT,
+  hasReceipt,
+  readTicket,
+  receiptSizeBytes,
+  writeReceipt,
+} from "./receipts/receipt.ts";
+import type { ReceiptIndex } from "./receipts/receipt-index.ts";
 import { frameRecord, type LogIdentity, RECORD_HEADER_BYTES } from "./segment.ts";
 import { SegmentFile, type SegmentFileDeps } from "./segment-file.ts";
 import { makeSegmentStart, type SegmentStart, type StartSource } from "./segment-start.ts";
@@ -73,6 +81,7 @@ export interface WriterDeps extends StartSource, SegmentFileDeps {
   readonly largeBodies: LargeBodies;
   readonly syncer: LogSyncer;
   readonly staging: Staging;
+  readonly receipts: ReceiptIndex;
 }
 
 /** A pending file write of the current turn: `pieces` go to `segment`, one after the other, starting at `offset`. */
@@ -172,23 +181,27 @@ export class LogWriter {
     this.#finish(log, chunk, end);
   }
 
-  /** Appends several commands (EXEC) as one entry. */
-  appendAll(log: SlotLog, stamp: EntryStamp, { commands, link, isLent }: EntryCommands): void {
+  /** Appends any number of commands as one entry, with its receipt and its link. */
+  appendAll(log: SlotLog, stamp: EntryStamp, { commands, link, receipt, isLent }: EntryCommands): void {
+    const flags = (link ? FLAG_GROUPED : 0) | (receipt ? FLAG_RECEIPT : 0);
     if (isLent) {
       const prepared = new PreparedCommands(commands.map(({ argv }) => argv));
+      if (receipt) prepared.addReceipt(receipt);
       if (link) prepared.addLink(link);
-      this.#appendCommandsOutside(log, stamp, { prepared, flags: link ? FLAG_GROUPED : 0 });
-      return;
+      this.#appendCommandsOutside(log, stamp, { prepared, flags });
+    } else {
+      let bodyBytes = ENTRY_HEADER_BYTES + (receipt ? receiptSizeBytes(receipt) : 0) + (link ? GROUP_LINK_BYTES : 0);
+      for (const { argv } of commands) bodyBytes += commandSizeBytes(argv);
+      const chunk = this.#room(RECORD_HEADER_BYTES + bodyBytes);
+      const start = chunk.length + RECORD_HEADER_BYTES;
+      this.#stamp(log, stamp, commands.length);
+      let at = writeHeader(chunk.view, start, this.#header);
+      chunk.buf[start + 1] = flags;
+      for (const { argv } of commands) at = writeCommand(chunk, at, argv);
+      if (receipt) at = writeReceipt(chunk.buf, at, receipt);
+      this.#finish(log, chunk, link ? writeGroupLink(chunk.buf, at, link) : at);
     }
-    let bodyBytes = ENTRY_HEADER_BYTES + (link ? GROUP_LINK_BYTES : 0);
-    for (const { argv } of commands) bodyBytes += commandSizeBytes(argv);
-    const chunk = this.#room(RECORD_HEADER_BYTES + bodyBytes);
-    const start = chunk.length + RECORD_HEADER_BYTES;
-    this.#stamp(log, stamp, commands.length);
-    let at = writeHeader(chunk.view, start, this.#header);
-    for (const { argv } of commands) at = writeCommand(chunk, at, argv);
-    if (link) chunk.buf[start + 1] = FLAG_GROUPED;
-    this.#finish(log, chunk, link ? writeGroupLink(chunk.buf, at, link) : at);
+    if (receipt) this.#deps.receipts.note(log, receipt.ticket);
   }
 
   /**
@@ -209,8 +222,10 @@ export class LogWriter {
 
   /** Like `appendAll`, but for commands that `prepare` is encoding in steps. It finishes the encoding first, if necessary. */
   appendPrepared(log: SlotLog, stamp: EntryStamp, prepared: PreparedCommands): void {
+    const { ticket } = prepared;
     this.appendDependency(log, stamp);
-    this.#appendCommandsOutside(log, stamp, { prepared, flags: 0 });
+    this.#appendCommandsOutside(log, stamp, { prepared, flags: ticket ? FLAG_RECEIPT : 0 });
+    if (ticket) this.#deps.receipts.note(log, ticket);
   }
 
   /** Appends an entry without commands, which moves the slot's term and time on. */
@@ -256,13 +271,13 @@ export class LogWriter {
       "an entry follows the one before it",
     );
     this.#touch(log);
-    if (body.length >= LARGE_ENTRY_BYTES) {
-      this.#appendOutside(log, body, prepared ?? new PreparedCommands(body));
-      return;
+    if (body.length >= LARGE_ENTRY_BYTES) this.#appendOutside(log, body, prepared ?? new PreparedCommands(body));
+    else {
+      const chunk = this.#room(RECORD_HEADER_BYTES + body.length);
+      const start = chunk.length + RECORD_HEADER_BYTES;
+      this.#finish(log, chunk, start + body.copy(chunk.buf, start));
     }
-    const chunk = this.#room(RECORD_HEADER_BYTES + body.length);
-    const end = chunk.length + RECORD_HEADER_BYTES + body.copy(chunk.buf, chunk.length + RECORD_HEADER_BYTES);
-    this.#finish(log, chunk, end);
+    if (hasReceipt(body)) this.#deps.receipts.note(log, readTicket(body));
   }
 
   /**

@@ -9,6 +9,8 @@ import type { BlockedCalls } from "./blocking/blocked.ts";
 import type { SocketPoll } from "./blocking/socket-poll.ts";
 import type { ForwardingClient } from "./forwarding/forwarding-client.ts";
 import type { LocalSlots } from "./local-slots.ts";
+import type { Doubts } from "./receipts/doubts.ts";
+import type { Senders } from "./receipts/senders.ts";
 import type { Routes } from "./routes.ts";
 import type { Backlog } from "./scheduling/backlog.ts";
 import type { LoadWaits } from "./scheduling/load-waits.ts";
@@ -30,6 +32,8 @@ export interface CallWorld {
   readonly longRuns: LongRuns;
   readonly scripting: Scripting;
   readonly forwardingClient: ForwardingClient;
+  readonly senders: Senders;
+  readonly doubts: Doubts;
   readonly watchLimit: WatchLimit;
   readonly abandoned: AbandonedCalls;
   readonly abandonedReads: AbandonedReads;

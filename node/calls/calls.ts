@@ -22,7 +22,7 @@ import type { Leadership } from "../shard/replica/leaderships.ts";
 import { AbandonedCalls } from "./abandoned-calls.ts";
 import { AbandonedReads } from "./abandoned-reads.ts";
 import { BlockedCalls } from "./blocking/blocked.ts";
-import { Lookouts } from "./blocking/lookouts.ts";
+import { beginAlone, Lookouts } from "./blocking/lookouts.ts";
 import { SocketPoll } from "./blocking/socket-poll.ts";
 import { SpreadWait, type SpreadWaitDeps } from "./blocking/spread-wait.ts";
 import { Bus } from "./bus.ts";
@@ -38,6 +38,9 @@ import { CursorPeers } from "./multi-slot/cursor-peers.ts";
 import { Parts } from "./multi-slot/parts.ts";
 import { ReplicaWaits, type WaitFollowers } from "./multi-slot/replica-waits.ts";
 import { SplitCalls, type TableCommand } from "./multi-slot/split.ts";
+import { Doubts } from "./receipts/doubts.ts";
+import { ReceiptCalls } from "./receipts/receipt-calls.ts";
+import { Senders } from "./receipts/senders.ts";
 import { HeldReplies } from "./replies/held-replies.ts";
 import { ReplyGate } from "./replies/reply-gate.ts";
 import { Routes } from "./routes.ts";
@@ -59,7 +62,7 @@ export interface CallsDeps {
   readonly waitFollowers: WaitFollowers;
   /** Returns how many ms to delay the next write because the database is behind. */
   readonly writeDelayMs: () => number;
-  /** The seed for randomness that may be predictable: RANDOMKEY's choice of a slot, and SCAN cursors. */
+  /** The seed for randomness that may be predictable: RANDOMKEY's choice of a slot, SCAN cursors and the ids of senders. */
   readonly seed: number;
   /** Called when the work at the end of a turn throws. It must stop the node. */
   readonly fatal: (error: unknown) => void;
@@ -79,6 +82,8 @@ export class Calls implements Service {
   readonly blocked: BlockedCalls;
   readonly split: SplitCalls;
   readonly waits: ReplicaWaits;
+  readonly receipts: ReceiptCalls;
+  readonly doubts: Doubts;
   readonly forwardingClient: ForwardingClient;
   readonly followerReads: FollowerReads;
   readonly forwardingServer: ForwardingServer;
@@ -118,8 +123,11 @@ export class Calls implements Service {
     const localDeps = { self, clock, log, executors, turn, backlog, blocked, writeDelayMs, ...ofScripts };
     const local: LocalSlots = new LocalSlots(localDeps);
     const longRuns = new LongRuns({ ...common, memory, blocked, holds: scripting.holds, rests: account.rests });
-    const forwardingClient = new ForwardingClient(clock, turn, () => routes.brokenLinkCount++);
-    const world = {
+    const nowMs = () => executors.lease.nowMs();
+    const forwardingClient = new ForwardingClient(clock, turn, { onBroken: () => routes.brokenLinkCount++, nowMs });
+    this.receipts = new ReceiptCalls({ routes, turn, executors });
+    this.doubts = new Doubts({ routes, calls: this.receipts, nowMs, begin: (call) => beginAlone(world, call) });
+    const world: CallWorld = {
       ...common,
       turn,
       routes,
@@ -128,6 +136,8 @@ export class Calls implements Service {
       longRuns,
       scripting,
       forwardingClient,
+      senders: new Senders(`${self} ${deps.seed} ${clock.wallMs()}`),
+      doubts: this.doubts,
       watchLimit: new WatchLimit(this.tables, memory),
       memory,
       abandoned: new AbandonedCalls(),

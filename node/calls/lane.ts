@@ -9,7 +9,8 @@
  * 2. If the leader or term of a slot changes while the lane has a forwarded call in flight for it, no further call begins
  *    until all forwarded calls are answered. Changes to other slots do not stop the lane. But a call that may use any slot,
  *    such as an EXEC in a `Together` table, stops the lane whenever a hand-over gives that table more than one leader.
- * 3. The lane also stops in this way when a forwarded call comes back unexecuted. The returned calls are then retried in order.
+ * 3. The lane also stops in this way when a forwarded call comes back unexecuted, or is in doubt. The returned calls are then
+ *    retried in order.
  *    A returned call fails instead if a later call may already have run, and the client could notice the wrong order.
  */
 
@@ -24,6 +25,7 @@ import { WriteThrottle } from "./core/write-throttle.ts";
 import { SendWindow } from "./forwarding/send-window.ts";
 import type { Attempt, Pace } from "./local-slots.ts";
 import { type CallLane, type CallState, type FirstAttempt, OpenCall } from "./open-call.ts";
+import type { Sender } from "./receipts/senders.ts";
 import { dependencyOf, NO_DEPENDENCY } from "./replies/dependencies.ts";
 import { OVERTAKEN } from "./replies/refusals.ts";
 import { READ_AHEAD_KEYS } from "./scheduling/read-ahead.ts";
@@ -76,6 +78,7 @@ export class Lane implements CallLane, Pace {
   caller = PATIENT_CALLER;
   origin: CallOrigin | undefined;
   hasInputEnded = false;
+  popSender: Sender | undefined;
   waitedAtInputEndMs: number | undefined;
   /** The reply dependency of the last call that `call()` executed synchronously. Not set in a peer's lane. */
   dependency = NO_DEPENDENCY;
@@ -204,7 +207,13 @@ export class Lane implements CallLane, Pace {
   }
 
   holds(call: SlotCall): boolean {
-    return this.#kind === "peer" && this.world.routes.holds(call, this.askedEpoch);
+    const { local, routes } = this.world;
+    return this.#kind === "peer" && local.findLaterTerm(call) === undefined && routes.holds(call, this.askedEpoch);
+  }
+
+  drain(): void {
+    assert(this.window.count > 0, "a lane waits only for calls that it has forwarded");
+    this.#mustDrain = true;
   }
 
   noteWrite(epoch: number): void {

@@ -113,6 +113,12 @@ export class LocalSlots {
     return this.#deps.executors.leaderships?.isSynchronous(table) === true;
   }
 
+  /** Returns the term in which this node has last led the call's slot, if that is too late for the call's ticket. */
+  findLaterTerm({ table, slot, ticket }: SlotCall): number | undefined {
+    const term = ticket && this.#deps.executors.find(table.id, slot)?.log.leadTerm;
+    return ticket !== undefined && term !== undefined && term > ticket.term ? term : undefined;
+  }
+
   /** Returns this node's replica of the slot if it serves now. */
   findServing(table: TableId, slot: number): SlotExecutor | undefined {
     const executor = this.#deps.executors.find(table, slot);

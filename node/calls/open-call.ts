@@ -5,10 +5,11 @@
  *   waiting ─ route ┤      └──► parked: it waits for data, or its task runs ────┼─► done
  *      ▲            └─ there ─► sent ───────────────────────────────────────────┘
  *      └── records are loaded · the peer refused it · it is a read and its link broke · its slot moved while it was blocked
+ *          · it is a write whose reply was lost, and its slot's leader has proved that it has not run (receipts/doubts.ts)
  *
  * Invariants
  * 1. The call's `ReplyTaker` is answered exactly once. A call that was executed here is answered after its turn is in the log.
- * 2. A write is sent again only if the peer has reported that it did not execute the write. Some blocked pops are exempt.
+ * 2. A write is sent again only if a leader has reported that it was not executed. Blocked pops of asynchronous tables are exempt.
  * 3. A call waits for a leader or a link until a deadline, but not across a lasting network cut.
  *    It waits for buffer space without a deadline, as a Redis client does.
  */
@@ -20,6 +21,7 @@ import type { ScriptNeed } from "../scripts/attendance.ts";
 import type { CallLoads } from "../shard/misses/call-loads.ts";
 import type { Miss } from "../shard/slot-data.ts";
 import { UNPINNED_MISSES } from "../shard/slot-data.ts";
+import { IN_DOUBT } from "../wire/forwarding/receipts.ts";
 import { sizeOfPieces } from "../wire/pieces.ts";
 import { REPEATED } from "./abandoned-calls.ts";
 import { isShareable, type SharedRead, type StoppedRead } from "./abandoned-reads.ts";
@@ -28,6 +30,8 @@ import type { AskedCall } from "./forwarding/asked-runs.ts";
 import type { SendWindow } from "./forwarding/send-window.ts";
 import { LANE_WAITS } from "./lane-waits.ts";
 import type { Attempt, Pace } from "./local-slots.ts";
+import type { DoubtEnd } from "./receipts/doubts.ts";
+import type { Sender, SentTicket } from "./receipts/senders.ts";
 import { dependencyOf } from "./replies/dependencies.ts";
 import {
   errorReply,
@@ -38,6 +42,8 @@ import {
   NOT_SERVED,
   noTableText,
   outcomeUnknownText,
+  REPLY_LOST,
+  UNCOMMITTED_WRITE,
   UNREACHABLE,
 } from "./replies/refusals.ts";
 import { HANDED_BACK, joined, type Reply, type ReplyTaker, render, settledForPeer } from "./replies/replies.ts";
@@ -73,6 +79,8 @@ export interface CallLane extends Pace {
   /** The lane's open call, if there is exactly one. */
   readonly onlyCall: OpenCall | undefined;
   waitDeadlineMs: number;
+  /** Numbers the lane's blocking pops. */
+  popSender: Sender | undefined;
   enqueue(call: SlotCall): OpenCall;
   /** Tries to execute the call on this node, unless it could overtake the lane's forwarded calls. */
   attemptLocally(call: SlotCall, reply: ReplyWriter): Attempt;
@@ -82,6 +90,8 @@ export interface CallLane extends Pace {
    * If false, the call is returned to the peer that sent it.
    */
   holds(call: SlotCall): boolean;
+  /** Lets no call begin until all forwarded calls have their outcome. */
+  drain(): void;
   /** Records for WAIT that a write was executed under this topology epoch. */
   noteWrite(epoch: number): void;
   /** Returns the number that identifies the lane at peers. The lane gets a new number whenever it has no call in flight. */
@@ -115,6 +125,8 @@ export class OpenCall implements AskedCall, SharedRead {
   epoch: number;
   /** Withdraws the call while it is `working`, `parked` or `sent`. */
   recall: (() => void) | undefined;
+  /** Set while a write of a table with receipts is `sent`. That state includes the search for a lost reply. */
+  ticket: SentTicket | undefined;
   protected readonly lane: CallLane;
   readonly #firstAttempt: FirstAttempt;
   protected taker: ReplyTaker | undefined;
@@ -265,7 +277,7 @@ export class OpenCall implements AskedCall, SharedRead {
     const lane = this.lane;
     const { turn, routes } = lane.world;
     const taker = this.readNumber === 0 ? (this.taker as ReplyTaker) : { answer: (safe: Reply) => this.#deliver(safe) };
-    const answer = settlerOf(taker, reply, lane.mayForward);
+    const answer = settlerOf(taker, reply, { isOwn: lane.mayForward, hasTicket: call.ticket !== undefined });
     const settle: Settle = announced === undefined ? answer : (error) => void announced.then(() => answer(error));
     if (call.isWrite) lane.noteWrite(routes.epoch);
     this.noteServed();
@@ -299,6 +311,10 @@ export class OpenCall implements AskedCall, SharedRead {
 
   onReply(buf: Buffer, start: number, end: number): void {
     if (this.state !== "sent") return;
+    if (end - start === IN_DOUBT.length) {
+      this.#doubt(UNCOMMITTED_WRITE, false);
+      return;
+    }
     this.#noteReply(end - start);
     this.become("done");
     const taker = this.taker as ReplyTaker;
@@ -335,18 +351,58 @@ export class OpenCall implements AskedCall, SharedRead {
     }
   }
 
-  onLost(why: string): void {
+  onLost(why: string, isLinkOpen: boolean): void {
     if (this.state !== "sent") return;
-    if (this.call.isWrite) {
-      this.#mayHaveRun = true;
-      this.failInDoubt(why);
-    } else if (this.checkDeadline()) this.fail(UNREACHABLE);
+    if (this.call.isWrite) this.#doubt(outcomeUnknownText(why), isLinkOpen);
+    else if (this.checkDeadline()) this.fail(UNREACHABLE);
     else this.comeBack();
   }
 
+  /** Begins to find out whether a write has run. If that is impossible, the write fails with the error `text`. */
+  #doubt(text: string, isLinkOpen: boolean): void {
+    const { call, ticket, lane } = this;
+    this.recall = undefined;
+    if (ticket === undefined) {
+      this.failInDoubt(text);
+      return;
+    }
+    lane.drain();
+    lane.world.doubts.add({
+      call,
+      ticket,
+      leastTerm: isLinkOpen ? ticket.term + 1 : 0,
+      isLate: () => this.checkDeadline(),
+      end: (fate) => this.#endDoubt(fate, text),
+    });
+  }
+
+  #endDoubt(fate: DoubtEnd, text: string): void {
+    if (fate.kind === "executed") {
+      this.#noteReply(fate.reply.length);
+      if (fate.reply.length > 0) this.answer([fate.reply]);
+      else this.failWithoutReply(REPLY_LOST);
+    } else if (fate.kind === "absent") {
+      // Unlike a refusal, this answer comes from a leader that serves, so the write need not wait before it is sent again.
+      this.#wasSentFirst = false;
+      this.onRefused();
+    } else this.failInDoubt(text);
+  }
+
   /** Fails a write that a peer may have executed. */
-  protected failInDoubt(why: string): void {
-    this.fail(outcomeUnknownText(why));
+  protected failInDoubt(text: string): void {
+    this.#mayHaveRun = true;
+    this.lane.world.doubts.counts.unknown++;
+    this.failWithoutReply(text);
+  }
+
+  /** Fails a write whose true reply cannot be had. */
+  protected failWithoutReply(text: string): void {
+    this.fail(text);
+  }
+
+  /** Returns the sender that numbers this write. */
+  protected findSender(): Sender {
+    return this.lane.world.senders.ofTable(this.call.table.id);
   }
 
   /** Parks the call until its keys have data. */
@@ -444,16 +500,20 @@ export class OpenCall implements AskedCall, SharedRead {
   }
 
   #send(node: NodeId): void {
-    const lane = this.lane;
+    const { call, lane } = this;
     const { forwardingClient, routes } = lane.world;
-    const peer = forwardingClient.find(node, this.call.table.isConsistent);
-    if (peer?.hasRoomFor(this.call)) {
+    const peer = forwardingClient.find(node, call.table.isConsistent);
+    if (peer?.hasRoomFor(call)) {
       this.onSend(node);
       this.epoch = routes.epoch;
       this.laneNumber = lane.wireNumber();
       this.#wasSentFirst = lane.window.count === 0;
       lane.window.noteLink(peer.link.windowBytes);
       this.become("sent");
+      if (call.isWrite && call.table.hasReceipts && call.kind !== "task") {
+        const term = peer.raiseTerm(call, routes.termOf(call.table.id, call.slot) ?? 0);
+        this.ticket = this.findSender().draw(term, forwardingClient.roundMs);
+      }
       peer.sendOutputLimit(lane.outputLimitBytes);
       peer.send(this);
     } else if (peer === undefined && this.checkDeadline()) this.fail(UNREACHABLE);
@@ -584,6 +644,10 @@ export class OpenCall implements AskedCall, SharedRead {
     this.state = state;
     this.recall = undefined;
     this.#runner = undefined;
+    if (this.ticket !== undefined) {
+      this.ticket.owner.release(this.ticket);
+      this.ticket = undefined;
+    }
     if (this.#loads !== undefined && state !== "waiting" && state !== "working") {
       this.#loads.close();
       this.#loads = undefined;
@@ -602,6 +666,11 @@ function refusalTextOf(call: SlotCall, text: string): string {
   return call.kind === "batch" ? execAbortText(text) : text;
 }
 
-export function settlerOf(taker: ReplyTaker, reply: Reply, isOwn: boolean): Settle {
-  return (error) => taker.answer(isOwn && error !== undefined ? [errorReply(error)] : settledForPeer(reply, error));
+export function settlerOf(
+  taker: ReplyTaker,
+  reply: Reply,
+  { isOwn, hasTicket }: { readonly isOwn: boolean; readonly hasTicket: boolean },
+): Settle {
+  return (error) =>
+    taker.answer(isOwn && error !== undefined ? [errorReply(error)] : settledForPeer(reply, error, hasTicket));
 }

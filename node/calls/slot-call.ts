@@ -10,6 +10,7 @@ import { findKeyPrefixes } from "../commands/table/key-slots.ts";
 import { findKeyPositions } from "../commands/table/keys.ts";
 import type { NodeId } from "../meta/ids.ts";
 import type { DatabaseKey } from "../meta/tables/databases.ts";
+import type { Ticket } from "../meta/ticket.ts";
 import type { Protocol, ReplyWriter } from "../resp/reply.ts";
 import type { BatchStep } from "../shard/executor.ts";
 import type { CallLoads } from "../shard/misses/call-loads.ts";
@@ -32,7 +33,7 @@ export interface CallTarget {
 
 interface CallBase extends CallTarget {
   /**
-   * Whether the call may change data. A write is never resent if it may have been executed, and is never reordered with other
+   * Whether the call may change data. A write is never resent while it may have been executed, and is never reordered with other
    * calls of its lane.
    */
   readonly isWrite: boolean;
@@ -42,6 +43,8 @@ interface CallBase extends CallTarget {
   isIndependent: boolean;
   /** The loads of a call that keeps missing the cache. Its OpenCall sets them for each of its attempts. */
   loads?: CallLoads | undefined;
+  /** Set on a leader for a forwarded write whose receipt it logs. */
+  ticket: Ticket | undefined;
 }
 
 export interface CommandCall extends CallBase {
@@ -112,6 +115,7 @@ export function commandCall({ table, slot, protocol }: CallTarget, command: Data
     isWrite,
     isIndependent: false,
     weightBytes: weigh(argv),
+    ticket: undefined,
     command,
     isAcross,
     argv,
@@ -129,6 +133,7 @@ export function acrossCall({ table, slot, protocol }: CallTarget, command: DataC
     isWrite,
     isIndependent: false,
     weightBytes: weigh(argv),
+    ticket: undefined,
     command,
     isAcross: true,
     argv,
@@ -144,7 +149,18 @@ export function batchCall(target: CallTarget, steps: readonly BatchStep[], watch
   const { table, slot, protocol } = target;
   const isWrite = steps.some(({ command }) => command.flags.includes("write"));
   const weightBytes = steps.reduce((sum, { argv }) => sum + weigh(argv), watch?.sizeBytes ?? 0);
-  return { kind: "batch", table, slot, protocol, isWrite, isIndependent: false, weightBytes, steps, watch };
+  return {
+    kind: "batch",
+    table,
+    slot,
+    protocol,
+    isWrite,
+    isIndependent: false,
+    weightBytes,
+    ticket: undefined,
+    steps,
+    watch,
+  };
 }
 
 export function watchCall(
@@ -152,7 +168,18 @@ export function watchCall(
   keys: readonly DatabaseKey[],
   watch: Watch,
 ): WatchCall {
-  return { kind: "watch", table, slot, protocol, isWrite: false, isIndependent: false, weightBytes: 0, keys, watch };
+  return {
+    kind: "watch",
+    table,
+    slot,
+    protocol,
+    isWrite: false,
+    isIndependent: false,
+    weightBytes: 0,
+    ticket: undefined,
+    keys,
+    watch,
+  };
 }
 
 export function taskCall({ table, slot, protocol }: CallTarget, task: Task): TaskCall {
@@ -165,6 +192,7 @@ export function taskCall({ table, slot, protocol }: CallTarget, task: Task): Tas
     isWrite,
     isIndependent: false,
     weightBytes: weigh(argv),
+    ticket: undefined,
     node,
     argv,
     isQuick,

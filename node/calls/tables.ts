@@ -3,6 +3,7 @@
  * and is updated in place, so that a connection finds its table's settings without a lookup.
  */
 
+import { hasTransition } from "../base/transitions.ts";
 import { PermissionsCache } from "../meta/acl/permissions.ts";
 import type { TableId } from "../meta/ids.ts";
 import { hashLayout, layoutOf, type SlotLayout } from "../meta/slot.ts";
@@ -72,12 +73,12 @@ export class TableView {
    * to one leader.
    */
   wantsTogether = false;
-  /** The number of followers that must have a write before it is answered. */
-  minInSync = 0;
   /** Whether the table is consistent: its replicas elect their leaders, and replies wait for the commit. */
   isConsistent = false;
   /** Whether the table promises that each acknowledged write is confirmed by its slot's in-sync set. */
   isSynchronous = false;
+  /** Whether this node gives tickets to the writes that it forwards, so that it can ask for their receipts. */
+  hasReceipts = false;
   /** Whether the table is being restored. Only the restore's connections may then use its data. */
   isRestoring = false;
   /** Whether the table refuses the writes of clients. */
@@ -184,7 +185,8 @@ export class Tables {
       view.isTogether = isTogether(topology, table.id);
       view.isConsistent = isConsistent(topology, table.id);
       view.isSynchronous = table.synchrony === "on";
-      view.minInSync = view.isConsistent ? 0 : (table.minInSyncReplicas ?? 0);
+      view.hasReceipts =
+        (view.isSynchronous || view.isConsistent) && !view.isReadOnly && hasTransition(topology, "receipts");
       this.#byId.set(table.id, view);
       this.#byName.set(table.name, view);
       if (!view.isOpen) this.#lockedCount++;

@@ -46,7 +46,15 @@ export interface PeeringOptions {
 export interface PeeringDeps extends Omit<ReplicationDeps, "self" | "onRoles" | "onSkipped"> {
   readonly calls: Pick<
     Calls,
-    "forwardingClient" | "forwardingServer" | "followerReads" | "bus" | "noteRoles" | "turn" | "routes" | "memory"
+    | "forwardingClient"
+    | "forwardingServer"
+    | "followerReads"
+    | "bus"
+    | "noteRoles"
+    | "turn"
+    | "routes"
+    | "memory"
+    | "doubts"
   >;
   /** The certificate to present to peers, and the CA to verify them with. If undefined, links use plain TCP. */
   readonly tls?: TlsSource | undefined;
@@ -212,6 +220,11 @@ export class Peering implements Service {
   /** The number of calls that this node has forwarded to peers, and that have no reply yet. */
   get forwardsInFlight(): number {
     return this.#deps.calls.forwardingClient.inFlightCount;
+  }
+
+  /** How the forwarded writes whose replies were lost have ended. */
+  get doubtCounts(): Readonly<Calls["doubts"]["counts"]> {
+    return this.#deps.calls.doubts.counts;
   }
 
   get #detectionMs(): number {

@@ -212,7 +212,11 @@ export class Replication {
       findLog: (table, slot) => host.find(table, slot),
       wantsTogether: (table) => hasGroups(source.current()?.tables.get(table)) && !this.consensus.hasTable(table),
       listSiblings: (table, slot) => {
-        const leaders = source.current()?.assignments.get(table)?.map(({ replicas, leader }) => replicas[leader]?.node) ?? [];
+        const leaders =
+          source
+            .current()
+            ?.assignments.get(table)
+            ?.map(({ replicas, leader }) => replicas[leader]?.node) ?? [];
         return [...leaders.keys()].filter((other) => leaders[other] === leaders[slot]);
       },
       heardMs: (node) => this.grants.heardMs(node),

@@ -17,6 +17,7 @@ import type { KeySnapshot } from "../engine/transactions/key-snapshot.ts";
 import type { TableId } from "../meta/ids.ts";
 import type { DatabaseKey } from "../meta/tables/databases.ts";
 import type { StandbyState } from "../meta/tables/standby.ts";
+import type { Ticket, TicketId } from "../meta/ticket.ts";
 import type { MarkedKeys, WatchMark } from "../meta/watch-mark.ts";
 import type { RefusalReply } from "../resp/memory-shortage.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
@@ -25,6 +26,7 @@ import type { Announcer } from "./changes/announcer.ts";
 import type { KeyChanges } from "./changes/key-changes.ts";
 import type { FollowerOutcome, FollowerRead } from "./follower-read.ts";
 import type { CallLoads } from "./misses/call-loads.ts";
+import type { FoundReceipts } from "./receipts/find-receipts.ts";
 import type { Leadership, Leaderships } from "./replica/leaderships.ts";
 import type { Miss } from "./slot-data.ts";
 import type { ScriptRuns } from "./transactions/script-runs.ts";
@@ -69,20 +71,27 @@ export interface BatchStep {
   readonly argv: Argv;
 }
 
-interface Retried {
+interface Request {
+  /** Set for a forwarded write whose reply is logged with it. The write is refused in a later term than the ticket's. */
+  readonly ticket?: Ticket | undefined;
   /** The loads of a caller whose attempts keep missing. They pin what this attempt misses, and decide whether it may miss. */
   readonly loads?: CallLoads | undefined;
 }
 
-export interface CommandRequest extends BatchStep, Retried {}
+export interface CommandRequest extends BatchStep, Request {}
 
 export interface AcrossRequest extends CommandRequest {
   readonly table: TableReach;
 }
 
-export interface BatchRequest extends Retried {
+export interface BatchRequest extends Request {
   readonly steps: readonly BatchStep[];
   readonly table: TableReach;
+}
+
+export interface LongRequest extends Pick<Request, "ticket"> {
+  /** Pass it if `executeAcross` returned `long`. */
+  readonly reach?: TableReach | undefined;
 }
 
 export type Refusal =
@@ -116,8 +125,8 @@ export interface SlotExecutor {
   readonly leadership?: Leadership | undefined;
   /** `index` is the last applied log entry, even if that entry is from the current turn and not written yet. */
   readonly state: { readonly index: number };
-  /** `leadTerm` is the term in which this replica leads. */
-  readonly log: { readonly leadTerm: number };
+  /** `leadTerm` is the term in which this replica leads, and `term` that of its last entry. */
+  readonly log: { readonly leadTerm: number; readonly term: number };
   /** Incremented when the replica's role changes or a turn is rolled back. The versions of watched keys are lost then. */
   readonly interruptionCount: number;
   /**
@@ -141,9 +150,10 @@ export interface SlotExecutor {
   /**
    * Begins a command for which `execute` returned `long`. It may be called at any later time, even if the key has changed.
    * `argv` must stay valid and unchanged until the run ends.
-   * @param reach pass it if `executeAcross` returned `long`.
    */
-  beginLong(command: DataCommand, argv: Argv, reach?: TableReach): LongRun;
+  beginLong(command: DataCommand, argv: Argv, how?: LongRequest): LongRun;
+  /** Searches the log for the receipts of forwarded writes (receipts/find-receipts.ts). */
+  findReceipts(tickets: readonly TicketId[]): Promise<FoundReceipts>;
   /** Begins to read the record of a key into the cache. False if that is not needed, or this replica does not serve. */
   readAhead(argv: Argv, position: number, how?: KeyAhead): boolean;
   /** Takes the last cache miss out of the slot's count towards MAX_MISSES, because the caller counts its own (`openLoads`). */

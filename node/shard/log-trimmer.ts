@@ -7,7 +7,7 @@ import { decideRetention, type RetentionLimits, type RetentionSlot } from "../bi
 
 const CHECK_EVERY_MS = 1000;
 /**
- * The log that waits for the archiver or for a flush may take at most this fraction of (current log size + space left for writes).
+ * The log that waits for the archiver, for a flush or for receipts to expire may take at most this fraction of (current log size + space left for writes).
  * The limit shrinks as the data grows, so neither a lagging archiver nor a postponed flush fills the disk.
  */
 const DISK_SHARE = 1 / 4;
@@ -53,17 +53,29 @@ export class LogTrimmer {
 
   /** Runs one retention pass: deletes the segments that are no longer needed, and flushes the slots that pin old segments. */
   async trim(): Promise<void> {
+    await Promise.all([this.#deps.log.receipts.sweep(), this.#trimSegments()]);
+  }
+
+  async #trimSegments(): Promise<void> {
     const { log, slots, flush } = this.#deps;
     const { segments } = log.index;
     if (segments.length < 2) return;
     const logBytes = segments.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-    const { keepFrom, neededFrom, flushFirst } = decideRetention(segments, slots(), this.#fitLimits(logBytes));
-    // Sync before deleting segments, whatever the fsync policy.
-    // Newer segments carry copies of the slots' positions and Raft states,
-    // which must be durable before the originals are deleted.
-    if (keepFrom !== segments[0]) await log.syncer.sync();
-    const droppedCount = await log.dropBefore(keepFrom);
-    this.droppedCount += droppedCount;
+    const receiptsNeed = log.receipts.listNeeds();
+    const needs = Array.from(slots(), (slot) => ({ ...slot, receiptsNeedFrom: receiptsNeed(slot.log) }));
+    const { keepFrom, neededFrom, losesReceipts, flushFirst } = decideRetention(
+      segments,
+      needs,
+      this.#fitLimits(logBytes),
+    );
+    if (keepFrom !== segments[0] && (await log.receipts.admitTrim(losesReceipts))) {
+      // Sync before deleting segments, whatever the fsync policy.
+      // Newer segments carry copies of the slots' positions and Raft states,
+      // which must be durable before the originals are deleted.
+      await log.syncer.sync();
+      const droppedCount = await log.dropBefore(keepFrom);
+      this.droppedCount += droppedCount;
+    }
     this.#measureArchiveLog(neededFrom);
     for (const pinning of flushFirst) {
       if (this.#isStopped) return;
@@ -83,6 +95,7 @@ export class LogTrimmer {
     const shareBytes = (roomBytes + logBytes) * DISK_SHARE;
     // Without room, the log does not grow, and the flusher spaces out its attempts by itself.
     const pinnedBytes = roomBytes === 0 ? limits.pinnedBytes : Math.min(limits.pinnedBytes, shareBytes);
-    return { ...limits, archiveBytes: Math.min(limits.archiveBytes, shareBytes), pinnedBytes };
+    const receiptBytes = Math.min(limits.followerBytes, shareBytes);
+    return { ...limits, archiveBytes: Math.min(limits.archiveBytes, shareBytes), receiptBytes, pinnedBytes };
   }
 }

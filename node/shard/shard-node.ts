@@ -11,6 +11,7 @@ import type { Prng } from "../base/prng.ts";
 import { TimeAccount } from "../base/time/time-account.ts";
 import type { Binlog } from "../binlog/binlog.ts";
 import { EntryHeader } from "../binlog/entry.ts";
+import type { Receipt } from "../binlog/receipts/receipt.ts";
 import type { ScanCursors } from "../commands/keys/scan-cursors.ts";
 import { ReplyPart, WHOLE_REPLY } from "../commands/steps/reply-part.ts";
 import { EmptyPolls } from "../commands/stream/empty-polls.ts";
@@ -57,7 +58,7 @@ export interface MutableStamp {
 export interface FinishedRun {
   readonly replies: Buffer;
   /** Commits the run. @throws `CommandRefused` before it changes any slot. */
-  commit(): void;
+  commit(receipt: Receipt | undefined): void;
 }
 
 export interface ShardNodeDeps {

@@ -2,7 +2,8 @@
  * Executes commands on one slot's replica, and creates their log entries. shard-state.ts has the replica's state.
  *
  * Invariants
- * 1. A command is logged if and only if it changed something.
+ * 1. A command is logged if and only if it changed something. A forwarded script is also logged, without commands, if it
+ *    only published.
  * 2. A command that has a cache miss, blocks or fails changes nothing.
  * 3. While the table is read-only, entries are logged only for expiry.
  * The replica refuses commands unless it is the leader, is not fenced, holds the lease, and has applied its whole log.
@@ -12,13 +13,16 @@ import { EXEC_CODE } from "../base/activity.ts";
 import type { Argv } from "../base/argv.ts";
 import { assert } from "../base/assert.ts";
 import { codeOf, messageOf } from "../base/errors.ts";
+import { hasTransition } from "../base/transitions.ts";
+import { appendGroup } from "../binlog/group-writer.ts";
+import type { Receipt } from "../binlog/receipts/receipt.ts";
 import { beginShortTry, endShortTry, steppingOf } from "../commands/steps/in-steps.ts";
 import { LONG, WHOLE_REPLY } from "../commands/steps/reply-part.ts";
 import { LONG_WRITE_ARGUMENTS, LONG_WRITE_BYTES } from "../commands/steps/write-slices.ts";
 import { BLOCK, type DataCommand, isPlainWrite, needOf } from "../commands/table/command.ts";
-import type { TableReach } from "../commands/table/key-slots.ts";
 import { isStoreDamage } from "../engine/store/store.ts";
 import { MISS } from "../engine/transaction.ts";
+import type { Ticket, TicketId } from "../meta/ticket.ts";
 import { MemoryShortage, toRefusalReply } from "../resp/memory-shortage.ts";
 import type { ReplyWriter } from "../resp/reply.ts";
 import type {
@@ -26,6 +30,7 @@ import type {
   BatchRequest,
   CommandRequest,
   KeyAhead,
+  LongRequest,
   LongRun,
   Outcome,
   Refusal,
@@ -37,6 +42,8 @@ import type { PreparedWrite, RunHost } from "./long-runs/long-run.ts";
 import { isLongWrite, LongWrite } from "./long-runs/long-write.ts";
 import { SteppedRun } from "./long-runs/stepped-run.ts";
 import { readOnlyText } from "./read-only-text.ts";
+import { type FoundReceipts, findReceipts } from "./receipts/find-receipts.ts";
+import { makeReceipt } from "./receipts/make-receipt.ts";
 import { LARGE_COMMAND_BYTES } from "./sampling/key-sampler.ts";
 import type { FinishedRun } from "./shard-node.ts";
 import { RECOVERING, ShardState } from "./shard-state.ts";
@@ -44,6 +51,8 @@ import type { Miss } from "./slot-data.ts";
 import { MAX_ENTRY_BYTES, MAX_MISSES, TOO_LARGE } from "./slot-data.ts";
 import { readPagesAhead, STEPS_AHEAD } from "./transactions/batch-read-ahead.ts";
 import { NOT_SERVED, type RunRequest, TableRun, TOO_EARLY } from "./transactions/table-run.ts";
+
+const ARRAY = "*".charCodeAt(0);
 
 export class SlotShard extends ShardState implements SlotExecutor, RunHost {
   refusal: Refusal | undefined;
@@ -64,8 +73,10 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     return outcome;
   }
 
-  #execute({ command, argv, loads }: CommandRequest, reply: ReplyWriter): Outcome {
+  #execute(request: CommandRequest, reply: ReplyWriter): Outcome {
+    const { command, argv, loads, ticket } = request;
     if (!this.isServing) return this.#refuse();
+    if (ticket !== undefined && !this.takesTicket(ticket)) return this.refuseForNow();
     const node = this.node;
     if (this.isReadOnly && command.isWrite) return this.#refuseWith(readOnlyText(this));
     if (command.canGrow && this.#refusesGrowth(command.isLimited)) return "refused";
@@ -90,7 +101,11 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
       hasChanges = result !== BLOCK && this.data.hasChanges();
       if (hasChanges) {
         assert(command.isWrite, "only a command with the flag write changes data");
-        node.log.writer.append(this.log, stamp, argv);
+        if (ticket === undefined) node.log.writer.append(this.log, stamp, argv);
+        else {
+          const receipt = this.#receiptOf(request, reply, mark);
+          appendGroup(node.log.writer, stamp, [{ log: this.log, commands: [request], receipt }]);
+        }
       }
       node.leaderships.admitExpiries(this);
     } catch (thrown) {
@@ -131,37 +146,46 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     return this.data.wouldMiss(key, needOf(command, argv));
   }
 
-  executeAll({ steps, table, loads }: BatchRequest, reply: ReplyWriter): Outcome {
+  executeAll({ steps, table, loads, ticket }: BatchRequest, reply: ReplyWriter): Outcome {
     this.node.activity.enter(this.table, EXEC_CODE);
     try {
-      return this.#runTogether({ batch: steps, reach: table, mayBlock: false, loads }, reply, 0);
+      return this.#runTogether({ batch: steps, reach: table, mayBlock: false, loads, ticket }, reply, 0);
     } finally {
       this.node.activity.leave();
     }
   }
 
-  executeAcross({ command, argv, table, loads }: AcrossRequest, reply: ReplyWriter): Outcome {
+  executeAcross({ command, argv, table, loads, ticket }: AcrossRequest, reply: ReplyWriter): Outcome {
     if (command.program === undefined) beginShortTry();
     this.node.activity.enter(this.table, command.activityCode);
     try {
-      return this.#runTogether({ batch: [{ command, argv }], reach: table, mayBlock: true, loads }, reply, 0);
+      return this.#runTogether({ batch: [{ command, argv }], reach: table, mayBlock: true, loads, ticket }, reply, 0);
     } finally {
       this.node.activity.leave();
       endShortTry();
     }
   }
 
-  beginLong(command: DataCommand, argv: Argv, reach?: TableReach): LongRun {
+  beginLong(command: DataCommand, argv: Argv, { reach, ticket }: LongRequest = {}): LongRun {
     this.quota?.noteUse(command, argv);
     const { sampler } = this.node;
     const sampled = { command, argv, layout: reach };
     if (--sampler.countdown <= 0) sampler.sample(this, sampled);
     sampler.noteLong(this, sampled);
     if (reach !== undefined || steppingOf(command) !== undefined) {
-      return new SteppedRun(this, this.node, { command, argv, layout: reach });
+      return new SteppedRun(this, this.node, { command, argv, ticket, layout: reach });
     }
     const Run = command.isWrite ? LongWrite : LongRead;
-    return new Run(this, this.node, { command, argv });
+    return new Run(this, this.node, { command, argv, ticket });
+  }
+
+  findReceipts(tickets: readonly TicketId[]): Promise<FoundReceipts> {
+    return findReceipts(this.node.log, this.log, tickets);
+  }
+
+  /** Once the term has passed, another leader may have told the sender that the write is absent. */
+  takesTicket({ term }: Ticket): boolean {
+    return term >= this.log.leadTerm && hasTransition({ featureLevel: this.node.deps.level() }, "receipts");
   }
 
   executePrepared(write: PreparedWrite, reply: ReplyWriter): "done" | "refused" | Miss {
@@ -171,7 +195,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     const checkCeiling = (wouldGrow: () => boolean) => this.node.checkCeiling(this.table, wouldGrow);
     try {
       write.execute({ reply, tx: this.data.tx, part: WHOLE_REPLY, stamp: this.node.stamp, checkCeiling });
-      if (this.data.hasChanges()) write.append();
+      if (this.data.hasChanges()) write.append(this.#receiptOf(write, reply, mark));
     } catch (thrown) {
       return this.#abort(thrown, reply, mark);
     }
@@ -221,6 +245,22 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     if (this.missCount > 0) this.missCount--;
   }
 
+  /** Returns the receipt of a forwarded write, whose reply is complete and begins at `start`. */
+  #receiptOf(
+    { ticket, command }: { readonly ticket?: Ticket | undefined; readonly command: DataCommand | undefined },
+    { buf, length }: ReplyWriter,
+    start: number,
+  ): Receipt | undefined {
+    return ticket && makeReceipt({ ticket, command, memory: this.node.deps.memory }, { buf, start, end: length });
+  }
+
+  /** Like `#receiptOf`, for a transaction. The caller of `executeAll` has written an array's header before `mark`. */
+  #receiptOfRun({ ticket, batch, mayBlock }: RunRequest, reply: ReplyWriter, mark: number): Receipt | undefined {
+    if (ticket === undefined) return undefined;
+    if (mayBlock) return this.#receiptOf({ ticket, command: batch[0]?.command }, reply, mark);
+    return this.#receiptOf({ ticket, command: undefined }, reply, reply.buf.lastIndexOf(ARRAY, mark - 1));
+  }
+
   /** Returns the seed for a random command. A retry gets the seed for which its records were loaded. */
   #drawSeed(argvs: readonly Argv[]): number {
     return this.#keptSeeds?.take(argvs) ?? this.node.deps.seeds.nextUint32();
@@ -235,11 +275,12 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
   #runTogether(what: RunRequest, reply: ReplyWriter, leastMs: number): Outcome {
     if (!this.isServing) return this.#refuse();
     const node = this.node;
-    const { batch, reach, loads } = what;
+    const { batch, reach, loads, ticket } = what;
+    if (ticket !== undefined && !this.takesTicket(ticket)) return this.refuseForNow();
     if (this.isReadOnly && batch.some(({ command }) => isPlainWrite(command)))
       return this.#refuseWith(readOnlyText(this));
     if (batch.some(({ command }) => command.isLimited) && this.#refusesGrowth(true)) return "refused";
-    if (node.finished !== undefined) return this.#commitFinished(node.finished, reply);
+    if (node.finished !== undefined) return this.#commitFinished(node.finished, what, reply);
     if (this.#shouldHoldTable(what)) {
       this.missCount = 0;
       return "long";
@@ -252,7 +293,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     try {
       outcome = run.executeAll(what, reply);
       node.leaderships.admitExpiries(this.table);
-      run.commit();
+      run.commit(outcome === "done" ? this.#receiptOfRun(what, reply, mark) : undefined);
     } catch (thrown) {
       if (thrown === MISS || thrown === LONG || thrown === TOO_EARLY) node.leaderships.forgetExpiries();
       if (thrown === MISS) run.noteMiss();
@@ -303,7 +344,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     return readPagesAhead(node, batch.slice(from, from + STEPS_AHEAD), slots);
   }
 
-  #commitFinished(finished: FinishedRun, reply: ReplyWriter): Outcome {
+  #commitFinished(finished: FinishedRun, what: RunRequest, reply: ReplyWriter): Outcome {
     // Clear `finished` first. The commit wakes blocked commands,
     // which would otherwise commit this run again instead of executing.
     this.node.finished = undefined;
@@ -312,7 +353,7 @@ export class SlotShard extends ShardState implements SlotExecutor, RunHost {
     const mark = reply.begin();
     try {
       reply.raw(finished.replies);
-      finished.commit();
+      finished.commit(this.#receiptOfRun(what, reply, mark));
       return "done";
     } catch (thrown) {
       reply.rewind(mark);

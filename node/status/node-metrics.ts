@@ -128,6 +128,16 @@ function observePeering(observe: Observe, peering: Peering, figures: NodeFigures
     () => copies().failureCount,
   );
   observe("forwards_in_flight", "commands sent to peers and not answered", () => peering.forwardsInFlight);
+  observe(
+    "forwards_recovered_total",
+    "forwarded writes whose reply was lost, and whose outcome a leader then reported",
+    () => peering.doubtCounts.executed + peering.doubtCounts.absent,
+  );
+  observe(
+    "forwards_unknown_total",
+    "forwarded writes whose reply was lost, and that got outcome unknown or a closed connection",
+    () => peering.doubtCounts.unknown,
+  );
   const clock = () => peering.replication.clocks.report;
   observe(
     "clock_offset_seconds",

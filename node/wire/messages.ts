@@ -11,6 +11,7 @@ import { forwardCodec } from "./forwarding/forward.ts";
 import { forwardReplyCodec } from "./forwarding/forward-reply.ts";
 import { forwardRunCodec, forwardRunReplyCodec } from "./forwarding/forward-run.ts";
 import { outputLimitCodec } from "./forwarding/output-limit.ts";
+import { laterTermCodec, unexecutedCodec } from "./forwarding/receipts.ts";
 import { laneWatchCodec, unwatchCodec, watchMadeCodec } from "./forwarding/watch.ts";
 import { challengeCodec, handshakeRefusedCodec, helloCodec, proofCodec } from "./handshake-messages.ts";
 import { heartbeatCodec, heartbeatReplyCodec } from "./heartbeat.ts";
@@ -166,6 +167,9 @@ export const MESSAGES = {
   standbyRefused: { type: 0x8e, sentBy: "acceptor", codec: standbyRefusedCodec },
   standbyRetime: { type: 0x8f, sentBy: "dialer", codec: standbyRetimeCodec },
   standbyRetimed: { type: 0x90, sentBy: "acceptor", codec: standbyRetimedCodec },
+  laterTerm: { type: 0xa0, sentBy: "acceptor", codec: laterTermCodec },
+  unexecutedAsk: { type: 0xa1, sentBy: "dialer", codec: emptyCodec },
+  unexecuted: { type: 0xa2, sentBy: "acceptor", codec: unexecutedCodec },
 } as const;
 
 type Table = typeof MESSAGES;

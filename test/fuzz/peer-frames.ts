@@ -5,7 +5,8 @@ import { Argv } from "../../node/base/argv.ts";
 import { ByteWriter } from "../../node/base/bytes/byte-writer.ts";
 import { crc32 } from "../../node/base/bytes/crc32.ts";
 import type { TableId } from "../../node/meta/ids.ts";
-import { writeRunCommand, writeRunLane } from "../../node/wire/forwarding/forward-run.ts";
+import { writeRunCommand, writeRunPlace } from "../../node/wire/forwarding/forward-run.ts";
+import { encodeBy, RECEIPT_QUESTION } from "../../node/wire/forwarding/receipts.ts";
 import { FRAME_HEADER_BYTES, FrameWriter, MAX_FRAME_PAYLOAD_BYTES } from "../../node/wire/frame.ts";
 import type { MessageCodec } from "../../node/wire/message-codec.ts";
 import { HANDSHAKE_MESSAGES, MESSAGES, type MessageName, type MessageOf } from "../../node/wire/messages.ts";
@@ -60,6 +61,12 @@ const protocol = fc.constantFrom(2 as const, 3 as const);
 const keys = fc.array(fc.record({ database: fc.constantFrom(0, 0, 0, 9, 16), key: bytes }), { maxLength: 3 });
 const mark = fc.record({ position, lastExpiredMs: u64, nextExpiryMs: u64 });
 const since = fc.record({ epoch: u64, watched: fc.array(fc.record({ keys, mark }), { maxLength: 3 }) });
+const ticket = fc.record({ sender: u64, number: u32, lowest: u32, term: u32 });
+const mayBeTicket = fc.option(ticket, { nil: undefined, freq: 2 });
+const question = fc
+  .record({ term: smallId, tickets: fc.array(ticket, { maxLength: 3 }) })
+  .map((asked) => encodeBy(RECEIPT_QUESTION, asked));
+const receiptsCommand = fc.oneof(question, bytes).map((asked) => Argv.of("RECEIPTS", asked));
 
 const forward = fc
   .record({
@@ -68,11 +75,12 @@ const forward = fc
     slot: fc.oneof({ weight: 6, arbitrary: slot }, fc.constant("leading" as const)),
     epoch: u64,
     protocol,
-    commands: fc.array(command, { maxLength: 3 }),
+    commands: fc.array(fc.oneof({ weight: 8, arbitrary: command }, receiptsCommand), { maxLength: 3 }),
     isExec: fc.boolean(),
     watchId: fc.option(smallId, { nil: undefined, freq: 2 }),
     lane: u32,
     since: fc.option(since, { nil: undefined, freq: 2 }),
+    ticket: mayBeTicket,
   })
   .map(({ id, slot: where, ...rest }) => messageFrame("forward", id, { ...rest, scope: { slot: where } }));
 const forwardRun = fc
@@ -81,13 +89,14 @@ const forwardRun = fc
     table,
     epoch: u64,
     protocol,
-    members: fc.array(fc.tuple(slot, command, u32), { maxLength: 5 }),
+    members: fc.array(fc.tuple(slot, command, u32, mayBeTicket), { maxLength: 5 }),
+    sender: fc.option(fc.record({ id: u64, lowest: u32 }), { nil: undefined }),
   })
   .map(({ id, members, ...rest }) => {
     const body = new ByteWriter(64);
-    for (const [where, argv, lane] of members) {
-      writeRunLane(body, lane);
-      writeRunCommand(body, where, argv);
+    for (const [where, argv, laneNumber, ticket] of members) {
+      writeRunPlace(body, where, { laneNumber, ticket });
+      writeRunCommand(body, argv);
     }
     return messageFrame("forwardRun", id, { ...rest, count: members.length, lanes: [], slots: [], commands: [], body });
   });
@@ -97,6 +106,7 @@ const watching = fc.oneof(
     .map(([id, message]) => messageFrame("laneWatch", id, message)),
   u32.map((watchId) => messageFrame("unwatch", 0, { watchId })),
   smallId.map((id) => messageFrame("cancel", id, {})),
+  smallId.map((id) => messageFrame("unexecutedAsk", id, {})),
 );
 const grants = fc.oneof(
   fc.record({ sequence: u32, epoch: u64, grantMs: u32 }).map((message) => messageFrame("heartbeat", 0, message)),

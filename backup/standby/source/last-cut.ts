@@ -5,6 +5,7 @@
 
 import { OperatingError } from "../../../node/base/errors.ts";
 import { formatTime } from "../../../node/base/text/format-time.ts";
+import { hasCommands } from "../../../node/binlog/entry.ts";
 import { comparePositions } from "../../../node/meta/api/backup-moment.ts";
 import { isSamePosition } from "../../archive/core/chain.ts";
 import type { MomentPlace } from "../../archive/core/named-place.ts";
@@ -13,7 +14,7 @@ import { endsOfCheckpoint } from "../../archive/time-places.ts";
 import type { Plan } from "../ports.ts";
 import type { Choice } from "./core/moment-queue.ts";
 import type { CutRequest } from "./cut-maker.ts";
-import { findLaterEntries, hasCommands, isNoExpiry } from "./later-entries.ts";
+import { findLaterEntries, isNoExpiry } from "./later-entries.ts";
 import { describeBehind, type Poll, toPlan } from "./poll.ts";
 
 /**

@@ -5,7 +5,7 @@ import {
   ENTRY_HEADER_BYTES,
   EntryHeader,
   FIELD_EXPIRY_SEED,
-  KIND_COMMANDS,
+  hasCommands,
   readCommand,
   readHeader,
   viewOf,
@@ -42,20 +42,12 @@ export interface LaterEntries {
 }
 
 /**
- * Whether the log entry contains commands.
- * The other kinds of entry only advance the slot's time, or serve the consensus protocol.
- */
-export function hasCommands(_: Buffer, { kind }: EntryHeader): boolean {
-  return kind === KIND_COMMANDS;
-}
-
-/**
  * Whether the log entry is a client's write.
  * An HDEL with which the leader removes expired hash fields does not count. Even a read-only table logs those.
  * FIELD_EXPIRY_SEED identifies them. In a log from before that seed, any entry that is just one HDEL is taken for an expiry.
  */
 export function isNoExpiry(buf: Buffer, header: EntryHeader): boolean {
-  if (!hasCommands(buf, header)) return false;
+  if (!hasCommands(buf)) return false;
   if (header.count !== 1 || isGrouped(buf)) return true;
   if (hasReplayRule(header.level, "markedFieldExpiries") && header.seed !== FIELD_EXPIRY_SEED) return true;
   const argv = new Argv();

@@ -411,7 +411,13 @@ export class BlockedCalls {
     let outcome = "block" as Outcome;
     const bytes = render(this.#executors.memory, call.protocol, (reply) => {
       reply.isRedis74 = call.table.isRedis74;
-      const request = { command: retry.command, argv: retry.argv, table: call.table, loads: waiter.loads };
+      const request = {
+        command: retry.command,
+        argv: retry.argv,
+        table: call.table,
+        loads: waiter.loads,
+        ticket: call.ticket,
+      };
       const execute = () => (isAcross ? executor.executeAcross(request, reply) : executor.execute(request, reply));
       outcome = waiter.loads?.attempt(execute) ?? execute();
     });

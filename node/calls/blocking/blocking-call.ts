@@ -3,8 +3,8 @@
  * (../open-call.ts). The wait survives leader changes. It ends when the command is served, times out or is unblocked.
  *
  * Invariants
- * 1. A pop that may already have been executed is normally not sent again. It is resent only if its leader has failed or
- *    restarted, and its table may lose the last writes in a failover anyway.
+ * 1. A pop whose outcome is unknown is not sent again. The exception is an asynchronous table whose leader has failed or
+ *    restarted, because such a table may lose its last writes anyway.
  * 2. A leader that loses the slot returns its blocked commands unserved. Such a command waits for a new leader for the rest
  *    of its own timeout, plus the time that any call waits for a leader.
  * 3. A stream read misses no entry when it moves to another leader. Before the read blocks, the leader resolves `$` to
@@ -14,8 +14,9 @@
 
 import type { NodeId } from "../../meta/ids.ts";
 import { type CallLane, type FirstAttempt, OpenCall, settlerOf } from "../open-call.ts";
+import type { Sender } from "../receipts/senders.ts";
 import { dependencyOf } from "../replies/dependencies.ts";
-import { errorReply, UNREACHABLE } from "../replies/refusals.ts";
+import { errorReply, outcomeUnknownText, UNREACHABLE } from "../replies/refusals.ts";
 import { HANDED_BACK, type Reply, type ReplyTaker } from "../replies/replies.ts";
 import type { CommandCall } from "../slot-call.ts";
 import { type Release, releaseReply } from "./blocked.ts";
@@ -160,12 +161,24 @@ export class BlockingCall extends OpenCall {
     this.noteServed();
     this.become("done");
     const dependency = dependencyOf({ table: call.table, slot: call.slot, isWrite: false });
-    world.turn.whenSafe(dependency, settlerOf(this.taker as ReplyTaker, [releaseReply(call, "timeout")], mayForward));
+    const reply = [releaseReply(call, "timeout")];
+    world.turn.whenSafe(
+      dependency,
+      settlerOf(this.taker as ReplyTaker, reply, { isOwn: mayForward, hasTicket: false }),
+    );
   }
 
   protected override onSend(node: NodeId): void {
     this.#blocking.sentTo = node;
     this.#blocking.decline = undefined;
+  }
+
+  /** A client's pop may wait for hours. With the table's sender, it would keep the leader from forgetting any later receipt. */
+  protected override findSender(): Sender {
+    const { lane } = this;
+    if (!lane.isOfClient) return super.findSender();
+    lane.popSender = lane.world.senders.renew(lane.popSender);
+    return lane.popSender;
   }
 
   onSentAsPop(decline: () => void): void {
@@ -199,15 +212,15 @@ export class BlockingCall extends OpenCall {
     else super.onRefused();
   }
 
-  override onLost(why: string): void {
+  override onLost(why: string, isLinkOpen: boolean): void {
     if (this.state !== "sent") return;
     if (!this.call.isWrite) {
       if (this.checkDeadline()) this.answer(this.#blocking.released ?? [errorReply(UNREACHABLE)]);
       else this.#waitOn();
-    } else if (mayPopAgain(this.call)) {
+    } else if (this.ticket === undefined && mayPopAgain(this.call)) {
       this.recall = undefined;
       this.#awaitTakeover(why, this.lane.world.clock.monotonicMs());
-    } else super.onLost(why);
+    } else super.onLost(why, isLinkOpen);
   }
 
   /**
@@ -227,19 +240,18 @@ export class BlockingCall extends OpenCall {
     const hasWaited = nowMs >= sinceMs + routes.waitMs || routes.isCutOff(this.call, sentTo);
     const isLate = (released !== undefined || nowMs >= endMs) && hasWaited;
     if (released === HANDED_BACK || routes.takeoverEpoch(table.id, slot) > this.epoch) this.onRefused();
-    else if (hasLived || isLate) this.failInDoubt(why);
+    else if (hasLived || isLate) this.failInDoubt(outcomeUnknownText(why));
     else forwardingClient.scheduleRetry(() => this.#awaitTakeover(why, sinceMs));
   }
 
   /**
-   * Closes the client's connection instead of replying `outcome unknown` to a blocked pop. An idle job-queue worker is always
-   * blocked in a pop, so it would get that error at every failover. Some workers, such as Python RQ's, exit on the error, but
-   * reconnect after a closed connection, as they must with Redis.
+   * Closes the client's connection instead of replying with an error. Some workers, such as Python RQ's, exit on an error that
+   * they do not know, but reconnect after a closed connection, as they must with Redis.
    */
-  protected override failInDoubt(why: string): void {
+  protected override failWithoutReply(text: string): void {
     this.recall = undefined;
-    this.taker?.hangUp?.(why);
-    if (this.state !== "done") super.failInDoubt(why);
+    this.taker?.hangUp?.(text);
+    if (this.state !== "done") super.failWithoutReply(text);
   }
 
   /** Returns true if the peer's reply holds only the read's start ids (invariant 3). The read is then sent again with those ids. */
@@ -276,10 +288,6 @@ export class BlockingCall extends OpenCall {
  * Whether a blocked pop with an unknown outcome may be sent again (invariant 1).
  * A move such as BLMOVE may not, because a repeat could move a second element.
  */
-function mayPopAgain(call: CommandCall): boolean {
-  return (
-    !(call.isWrite && call.table.minInSync > 0) &&
-    !call.table.isConsistent &&
-    !call.command.traits.includes("unrepeatable")
-  );
+function mayPopAgain({ table, command }: CommandCall): boolean {
+  return !table.isSynchronous && !table.isConsistent && !command.traits.includes("unrepeatable");
 }

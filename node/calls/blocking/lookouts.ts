@@ -17,7 +17,7 @@ import { MAX_IN_FLIGHT } from "../forwarding/forward-room.ts";
 import { Lane } from "../lane.ts";
 import type { OpenCall } from "../open-call.ts";
 import { joined } from "../replies/replies.ts";
-import type { CommandCall } from "../slot-call.ts";
+import type { CommandCall, SlotCall } from "../slot-call.ts";
 
 export const READY = readyCommand;
 /**
@@ -45,7 +45,7 @@ export interface KeyWaiter {
 /** Makes a call in a lane of its own. It begins in a microtask, so never inside another command. */
 export function beginAlone(
   world: CallWorld,
-  call: CommandCall,
+  call: SlotCall,
   hangUp: (why: string) => void = () => {},
 ): { open: OpenCall; reply: Promise<Buffer> } {
   const open = new Lane(world, "part").enqueue(call);

@@ -25,7 +25,15 @@ import type { CallWorld } from "../call-world.ts";
 import type { OpenCall } from "../open-call.ts";
 import { dependencyOf, NO_DEPENDENCY } from "../replies/dependencies.ts";
 import { joined, type Reply, render, settledForPeer } from "../replies/replies.ts";
-import { type CallTarget, isBlocking, LARGE_BYTES, LED_SLOTS, type WatchCall, watchCall } from "../slot-call.ts";
+import {
+  type CallTarget,
+  isBlocking,
+  LARGE_BYTES,
+  LED_SLOTS,
+  type SlotCall,
+  type WatchCall,
+  watchCall,
+} from "../slot-call.ts";
 import type { Tables, TableView } from "../tables.ts";
 import { Watch } from "../watch.ts";
 import { watchedBytesOf } from "../watch-limit.ts";
@@ -87,9 +95,9 @@ export class AnsweredPeer implements OfferedNode {
     this.#checkRoom(run.count);
     const { world, requests } = this.#deps;
     const { reply } = world.turn;
-    const { protocol } = run;
+    const { protocol, tickets } = run;
     const table = this.#tableOf(run.table);
-    const replies = new RunReplies({ link: this.#link, id, epoch: world.routes.epoch });
+    const replies = new RunReplies({ link: this.#link, id, epoch: world.routes.epoch }, tickets !== undefined);
     reply.protocol = protocol;
     this.lanes.askedEpoch = run.epoch;
     // A command of this run may unblock a client. `isWriting` keeps that client's replies from landing between the run's replies
@@ -100,6 +108,7 @@ export class AnsweredPeer implements OfferedNode {
       const key = run.lanes[i] as number;
       const start = reply.length;
       const requested = table && requests.ofRun({ table, slot, protocol }, run.commands[i] as Argv);
+      if (tickets !== undefined && typeof requested === "object") requested.ticket = tickets[i];
       const open = this.#call(key, requested, reply);
       if (open === undefined) {
         replies.add(i, start, reply.length);
@@ -121,6 +130,7 @@ export class AnsweredPeer implements OfferedNode {
     const watch = kept ?? (target && this.#watchByMarks(target, forward));
     this.lanes.askedEpoch = forward.epoch;
     const requested = target && requests.ofForward(target, forward, watch);
+    if (typeof requested === "object") requested.ticket = forward.ticket;
     this.#answerAlone({ id, key: forward.lane }, requested, (reply, hasBlocked) => {
       const link = this.#link;
       const { epoch } = world.routes;
@@ -139,6 +149,13 @@ export class AnsweredPeer implements OfferedNode {
     if (!(open instanceof BlockingCall)) return;
     if (isWaiting) open.claim();
     else open.decline();
+  }
+
+  onUnexecutedAsk(): void {
+    const ids = [...this.#alone].flatMap(([id, { call, state }]) =>
+      call.ticket !== undefined && state !== "done" ? id : [],
+    );
+    this.#link.send("unexecuted", 0, { ids });
   }
 
   onLaneWatch(id: number, message: LaneWatch): void {
@@ -216,7 +233,8 @@ export class AnsweredPeer implements OfferedNode {
     }
     turn.noteReplyBeside(bytes.length);
     const dependency = typeof requested === "object" && bytes.length > 0 ? dependencyOf(requested) : NO_DEPENDENCY;
-    turn.whenSafe(dependency, (error) => send(bytes.length > 0 ? settledForPeer([bytes], error) : []));
+    const hasTicket = typeof requested === "object" && requested.ticket !== undefined;
+    turn.whenSafe(dependency, (error) => send(bytes.length > 0 ? settledForPeer([bytes], error, hasTicket) : []));
   }
 
   /**
@@ -227,8 +245,16 @@ export class AnsweredPeer implements OfferedNode {
     const start = reply.length;
     const open = typeof requested === "object" ? this.lanes.call(key, requested, reply) : undefined;
     if (typeof requested === "string") reply.error(requested);
-    if (open === undefined) this.lanes.noteAnswer(key, reply.length - start, false);
-    return open;
+    if (open !== undefined) return open;
+    this.lanes.noteAnswer(key, reply.length - start, false);
+    if (reply.length === start && typeof requested === "object") this.#reportLaterTerm(requested);
+    return undefined;
+  }
+
+  /** Lets a peer go on writing although it cannot get the topology with the slot's present term, as while the managers are down. */
+  #reportLaterTerm(call: SlotCall): void {
+    const term = this.#deps.world.local.findLaterTerm(call);
+    if (term !== undefined) this.#link.send("laterTerm", 0, { table: call.table.id, slot: call.slot, term });
   }
 
   #popClientOf(id: number, { call }: OpenCall): PopClient | undefined {

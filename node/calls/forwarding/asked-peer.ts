@@ -5,10 +5,12 @@
  */
 
 import type { Argv } from "../../base/argv.ts";
+import { REDIS_SLOT_COUNT } from "../../meta/slot.ts";
 import type { PeerLink } from "../../peers/peer-link.ts";
 import { type Forward, forwardPieces, forwardSizeBytes } from "../../wire/forwarding/forward.ts";
 import type { ForwardReply } from "../../wire/forwarding/forward-reply.ts";
 import type { ForwardRunReply } from "../../wire/forwarding/forward-run.ts";
+import type { LaterTerm } from "../../wire/forwarding/receipts.ts";
 import type { WatchMade } from "../../wire/forwarding/watch.ts";
 import { MAX_MESSAGE_BYTES } from "../../wire/frame.ts";
 import { renderShort } from "../replies/replies.ts";
@@ -21,6 +23,8 @@ import { ForwardRoom, isLarge } from "./forward-room.ts";
  * It may be hung, and a write sent to it would have an unknown outcome.
  */
 const MAX_SILENT_ROUNDS = 3;
+/** While numbered writes wait at a peer, it is asked in one of this many heartbeat rounds which of them have not run yet. */
+const UNEXECUTED_ROUNDS = 6;
 const MAX_ID = 0xffffffff;
 const NO_WATCH = {};
 const OK = Buffer.from("+OK\r\n");
@@ -36,6 +40,11 @@ export class AskedPeer {
   readonly #alone = new Map<number, AskedCall>();
   readonly #onRoom: () => void;
   readonly #room: ForwardRoom;
+  /** The terms that the peer has reported with refusals, by `keyOf`. This node's topology may be older than they are. */
+  readonly #laterTerms = new Map<number, number>();
+  #roundCount = 0;
+  /** When the unanswered UnexecutedAsk was sent. */
+  #unexecutedAskMs: number | undefined;
   #lastId = 0;
   #sentLimitBytes = Number.POSITIVE_INFINITY;
 
@@ -61,6 +70,39 @@ export class AskedPeer {
 
   noteRound(): void {
     this.#silentRounds++;
+  }
+
+  /**
+   * Call this in each heartbeat round. A replica keeps receipts for only a minute, so it can prove the absence only of a write
+   * that cannot have run earlier. For a pop that waits for hours, the peer's answer renews that bound.
+   */
+  askUnexecuted(nowMs: number): void {
+    if (++this.#roundCount % UNEXECUTED_ROUNDS !== 0 || this.#unexecutedAskMs !== undefined) return;
+    if (!this.#alone.values().some(({ ticket }) => ticket !== undefined)) return;
+    this.#unexecutedAskMs = nowMs;
+    this.link.send("unexecutedAsk", 0, {});
+  }
+
+  onUnexecuted(ids: readonly number[]): void {
+    const askMs = this.#unexecutedAskMs ?? Number.NEGATIVE_INFINITY;
+    this.#unexecutedAskMs = undefined;
+    for (const id of ids) {
+      const ticket = this.#alone.get(id)?.ticket;
+      if (ticket !== undefined) ticket.sinceMs = Math.max(ticket.sinceMs, askMs);
+    }
+  }
+
+  onLaterTerm({ table, slot, term }: LaterTerm): void {
+    this.#laterTerms.set(keyOf(table, slot), term);
+  }
+
+  /** Returns the term for the ticket of a write: that of this node's routes, or a later one that the peer has reported. */
+  raiseTerm({ table, slot }: SlotCall, term: number): number {
+    if (this.#laterTerms.size === 0) return term;
+    const key = keyOf(table.id, slot);
+    const later = this.#laterTerms.get(key) ?? 0;
+    if (later <= term) this.#laterTerms.delete(key);
+    return Math.max(term, later);
   }
 
   noteHeard(): void {
@@ -157,13 +199,13 @@ export class AskedPeer {
       asked.recall?.();
       this.#alone.set(id, new AbandonedCall(asked));
     }
-    for (const asked of [...alone.map(([, one]) => one), ...inRuns]) asked.onLost(why);
+    for (const asked of [...alone.map(([, one]) => one), ...inRuns]) asked.onLost(why, true);
   }
 
   onClose(reason: string): void {
     const why = `the link to the node that leads the slot broke (${reason})`;
     const { sent, unsent } = this.#runs.takeAll();
-    for (const asked of [...this.#alone.values(), ...sent]) asked.onLost(why);
+    for (const asked of [...this.#alone.values(), ...sent]) asked.onLost(why, false);
     for (const asked of unsent) asked.onRefused();
     this.#alone.clear();
   }
@@ -189,6 +231,7 @@ export class AskedPeer {
       watchId,
       lane: asked.laneNumber,
       since,
+      ticket: asked.ticket,
     };
     const id = this.#register(asked);
     if (isLarge(call)) link.sendLarge("forward", id, forwardPieces(message));
@@ -224,6 +267,10 @@ export class AskedPeer {
     while (this.#alone.has(this.#lastId) || this.#runs.has(this.#lastId));
     return this.#lastId;
   }
+}
+
+function keyOf(table: number, slot: number): number {
+  return table * REDIS_SLOT_COUNT + slot;
 }
 
 function answerWatchBroken(asked: AskedCall): void {

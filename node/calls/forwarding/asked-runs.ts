@@ -11,9 +11,10 @@ import {
   type ForwardRunReply,
   MAX_RUN_COMMANDS,
   writeRunCommand,
-  writeRunLane,
+  writeRunPlace,
 } from "../../wire/forwarding/forward-run.ts";
 import { protocolError } from "../../wire/protocol-error.ts";
+import type { Sender, SentTicket } from "../receipts/senders.ts";
 import type { Reply } from "../replies/replies.ts";
 import { isBlocking, type SlotCall } from "../slot-call.ts";
 import type { ForwardRoom } from "./forward-room.ts";
@@ -23,6 +24,7 @@ export interface AskedCall {
   readonly call: SlotCall;
   readonly epoch: number;
   readonly laneNumber: number;
+  readonly ticket?: SentTicket | undefined;
   /** Asks the peer to hand the call back unexecuted. Undefined if the call cannot be recalled. */
   recall: (() => void) | undefined;
   /**
@@ -43,8 +45,8 @@ export interface AskedCall {
    * @param hasBlocked the call is a pop that had blocked at the peer.
    */
   onRefused(hasBlocked?: boolean): void;
-  /** The link broke before the answer. */
-  onLost(why: string): void;
+  /** No answer will come, because the link broke, or because this node has given up on the peer while the link is open. */
+  onLost(why: string, isLinkOpen: boolean): void;
 }
 
 /** Takes the place of a call that has stopped waiting, and drops the answer that the peer still owes. */
@@ -90,6 +92,8 @@ export class AskedRuns {
   readonly #link: PeerLink;
   readonly #room: ForwardRoom;
   #gathered: AskedCall[] = [];
+  /** The sender of the tickets in `#gathered`. */
+  #sender: Sender | undefined;
   #isScheduled = false;
   /** Commands that have no answer yet, sent or not. */
   commandCount = 0;
@@ -111,12 +115,16 @@ export class AskedRuns {
 
   /** Adds a call to the current run. Returns false if the call needs its own message. */
   add(one: AskedCall): boolean {
-    const { call } = one;
+    const { call, ticket } = one;
     if (call.kind !== "command" || isBlocking(call) || call.weightBytes > MAX_COMMAND_BYTES) return false;
     const first = this.#gathered[0];
     if (first !== undefined && !isAlike(first, one)) this.send();
-    writeRunLane(this.#body, one.laneNumber);
-    writeRunCommand(this.#body, call.slot, call.argv);
+    if (ticket !== undefined && ticket.owner !== this.#sender) {
+      if (this.#sender !== undefined) this.send();
+      this.#sender = ticket.owner;
+    }
+    writeRunPlace(this.#body, call.slot, one);
+    writeRunCommand(this.#body, call.argv);
     this.#gathered.push(one);
     this.commandCount++;
     this.#room.add(call, 1);
@@ -145,8 +153,10 @@ export class AskedRuns {
       lanes: [],
       slots: [],
       commands: [],
+      sender: this.#sender,
       body: this.#body,
     });
+    this.#sender = undefined;
     this.#body.length = 0;
   }
 
@@ -202,6 +212,7 @@ export class AskedRuns {
     const unsent = this.#gathered;
     this.#sent.clear();
     this.#gathered = [];
+    this.#sender = undefined;
     this.#body.length = 0;
     this.commandCount = 0;
     return { sent, unsent };

@@ -9,6 +9,7 @@ import { isBarred, type LeaseRules } from "../../meta/lease-rules.ts";
 import type { PeerLink, PeerLinkEvents } from "../../peers/peer-link.ts";
 import type { ForwardReply } from "../../wire/forwarding/forward-reply.ts";
 import type { ForwardRunReply } from "../../wire/forwarding/forward-run.ts";
+import type { LaterTerm, Unexecuted } from "../../wire/forwarding/receipts.ts";
 import type { WatchMade } from "../../wire/forwarding/watch.ts";
 import type { SlotSets } from "../core/takeovers.ts";
 import type { Turn } from "../scheduling/turn.ts";
@@ -30,17 +31,26 @@ const MAX_LANE_NUMBER = 2 ** 30 - 1;
  */
 const SMALL_REPLY_BYTES = 1024;
 
+export interface ForwardingClientDeps {
+  /** Called when a link has ended without the peer's Goodbye. */
+  readonly onBroken: () => void;
+  /** Returns `Lease.nowMs`, which also advances while the machine is suspended. */
+  readonly nowMs: () => number;
+}
+
 export class ForwardingClient implements PeerLinkEvents {
+  /** `nowMs` at the last heartbeat round. It stands in for the time of a send, because reading the clock costs too much. */
+  roundMs: number;
   readonly #peers = new Map<NodeId | undefined, AskedPeer>();
   readonly #waiters: Waiters;
   readonly #turn: Turn;
-  readonly #onBroken: () => void;
+  readonly #deps: ForwardingClientDeps;
   #laneNumber = 0;
   #leases: LeaseRules | undefined;
 
-  /** @param onBroken is called when a link has ended without the peer's Goodbye. */
-  constructor(clock: Clock, turn: Turn, onBroken: () => void) {
-    this.#onBroken = onBroken;
+  constructor(clock: Clock, turn: Turn, deps: ForwardingClientDeps) {
+    this.#deps = deps;
+    this.roundMs = deps.nowMs();
     this.#turn = turn;
     this.#waiters = new Waiters(clock, RECHECK_MS);
   }
@@ -52,6 +62,8 @@ export class ForwardingClient implements PeerLinkEvents {
       this.#peerOf(link)?.onRunReply(id, reply),
     watchMade: (link: PeerLink, id: number, reply: WatchMade) => this.#peerOf(link)?.onWatchMade(id, reply),
     popOffer: (link: PeerLink, id: number) => this.#peerOf(link)?.onOffer(id),
+    laterTerm: (link: PeerLink, _id: number, message: LaterTerm) => this.#peerOf(link)?.onLaterTerm(message),
+    unexecuted: (link: PeerLink, _id: number, { ids }: Unexecuted) => this.#peerOf(link)?.onUnexecuted(ids),
     goodbye: (link: PeerLink) => this.#peerOf(link)?.onGoodbye(),
   };
 
@@ -100,7 +112,11 @@ export class ForwardingClient implements PeerLinkEvents {
 
   /** Counts a round of heartbeats for every peer, to detect peers that have gone silent. */
   noteRound(): void {
-    if (this.#leases !== undefined) for (const peer of this.#peers.values()) peer.noteRound();
+    this.roundMs = this.#deps.nowMs();
+    for (const peer of this.#peers.values()) {
+      if (this.#leases !== undefined) peer.noteRound();
+      peer.askUnexecuted(this.roundMs);
+    }
   }
 
   /** Records that the peer on `link` has answered a heartbeat, so that it does not count as silent. */
@@ -134,7 +150,7 @@ export class ForwardingClient implements PeerLinkEvents {
     const peer = this.#peerOf(link);
     if (peer === undefined) return;
     this.#peers.delete(link.peer);
-    if (!peer.isLeaving) this.#onBroken();
+    if (!peer.isLeaving) this.#deps.onBroken();
     peer.onClose(reason);
   }
 

@@ -39,6 +39,7 @@ export class ForwardingServer implements PeerLinkEvents {
       const lanes = this.#peers.get(link)?.lanes;
       if (lanes !== undefined) lanes.askedLimitBytes = bytes || Number.POSITIVE_INFINITY;
     },
+    unexecutedAsk: (link: PeerLink) => this.#peers.get(link)?.onUnexecutedAsk(),
     goodbyeReply: (link: PeerLink) => this.#noteLeft(link),
   };
 

@@ -51,10 +51,13 @@ interface Stretch {
 
 export class RunReplies implements TurnParticipant {
   readonly #address: ReplyAddress;
+  readonly #hasTickets: boolean;
   readonly #stretches: Stretch[] = [];
   #last: Stretch | undefined;
 
-  constructor(address: ReplyAddress) {
+  /** @param hasTickets whether the run's writes have tickets. */
+  constructor(address: ReplyAddress, hasTickets: boolean) {
+    this.#hasTickets = hasTickets;
     this.#address = address;
   }
 
@@ -100,7 +103,7 @@ export class RunReplies implements TurnParticipant {
       const its = lengths.slice(from, at);
       gate.hold(dependency, (error) => {
         if (error !== undefined) {
-          const failed = settledForPeer([], error);
+          const failed = settledForPeer([], error, this.#hasTickets);
           for (const [i, length] of its.entries()) this.#sendAlone(first + from + i, length > 0 ? failed : []);
         } else if (bytes.length > LARGE_BYTES) this.#sendAlone(first + from, [bytes]);
         else

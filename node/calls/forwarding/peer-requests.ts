@@ -14,8 +14,10 @@ import { NO_KEYS, SEVERAL_SLOTS, slotOfKeys, UNCLEAR_KEYS } from "../../commands
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { BatchStep } from "../../shard/executor.ts";
 import type { Forward } from "../../wire/forwarding/forward.ts";
+import { decodeBy, RECEIPT_QUESTION } from "../../wire/forwarding/receipts.ts";
 import { type ReplicaWaits, readWaitLimits } from "../multi-slot/replica-waits.ts";
 import type { SplitCalls } from "../multi-slot/split.ts";
+import { RECEIPTS, type ReceiptCalls } from "../receipts/receipt-calls.ts";
 import type { Routes } from "../routes.ts";
 import { acrossCall, batchCall, type CallTarget, commandCall, LED_SLOTS, type SlotCall } from "../slot-call.ts";
 import type { Watch } from "../watch.ts";
@@ -35,6 +37,7 @@ interface PeerRequestsDeps {
   readonly routes: Routes;
   readonly split: SplitCalls;
   readonly waits: ReplicaWaits;
+  readonly receipts: ReceiptCalls;
 }
 
 export class PeerRequests {
@@ -57,12 +60,14 @@ export class PeerRequests {
   }
 
   ofForward(target: CallTarget, forward: Forward, watch: Watch | undefined): Requested {
-    const { routes, split, waits } = this.#deps;
+    const { routes, split, waits, receipts } = this.#deps;
     // `since` marks an EXEC whose watch must be checked against the log. Refuse it if the peer's topology is older than ours.
     // The peer may not know of a failover that has lost writes since the WATCH.
     if (forward.since !== undefined && forward.epoch < routes.epoch) return undefined;
     if (forward.isExec) return this.#ofExec(target, forward.commands, watch);
     const argv = forward.commands[0] as Argv;
+    if (argv.count === 2 && argv.text(0) === RECEIPTS)
+      return receipts.callOf(target, routes.self, decodeBy(RECEIPT_QUESTION, argv.view(1)));
     const limits = readWaitLimits(argv);
     if (limits !== undefined) {
       if (target.slot === LED_SLOTS && forward.epoch !== routes.epoch) return undefined;

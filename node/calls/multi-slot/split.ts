@@ -219,7 +219,9 @@ export class SplitCalls {
 
   async #runOnLeaders(what: TableCommand, calls: WalkCalls): Promise<Buffer> {
     const { id, isConsistent } = what.table;
-    if (isConsistent) return await this.#runOnSlots(what, allSlotsOf(what), calls);
+    // Only a call to one slot can have a receipt.
+    if (isConsistent || (what.command.isWrite && what.table.hasReceipts))
+      return await this.#runOnSlots(what, allSlotsOf(what), calls);
     const routes = this.#world.routes.table;
     if (routes === undefined || routes.hasLeaderless(id)) return errorReply(ERRORS.slotNotServed);
     // Each leader gets one call for all its slots. If it refuses because its topology differs, those slots are called one by one.

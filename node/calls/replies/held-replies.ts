@@ -82,7 +82,8 @@ export class HeldReplies {
     for (const held of all) {
       const isLost = held.wasTakenOver();
       if (isHeld && !isLost) held.settle(undefined);
-      else if (isLost || nowMs >= held.deadlineMs) held.settle(isOfWrite(held.dependency) ? UNCONFIRMED_WRITE : STALE_READ);
+      else if (isLost || nowMs >= held.deadlineMs)
+        held.settle(isOfWrite(held.dependency) ? UNCONFIRMED_WRITE : STALE_READ);
       else this.#held.push(held);
     }
   }

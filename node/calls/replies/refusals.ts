@@ -42,6 +42,10 @@ export function outcomeUnknownText(detail: string): string {
   return `ERR outcome unknown: the command was sent to the slot's leader, and may have been executed: ${detail}`;
 }
 
+/** The error for a write whose reply was lost in a failover, and was too large for its receipt. */
+export const REPLY_LOST =
+  "ERR the command was executed, but its reply was lost, because the slot's leader or the link to it failed";
+
 /** The slot has no leader, or its leader is recovering or fenced. */
 export const NOT_SERVED = ERRORS.slotNotServed;
 

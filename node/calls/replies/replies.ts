@@ -4,8 +4,9 @@ import { copyOfRange } from "../../base/bytes/bytes.ts";
 import { type Protocol, ReplyWriter } from "../../resp/reply.ts";
 import type { WorkingMemory } from "../../resp/working-memory.ts";
 import { UNMEASURED_MEMORY } from "../../resp/working-memory.ts";
+import { IN_DOUBT } from "../../wire/forwarding/receipts.ts";
 import type { PopClient } from "../blocking/offer.ts";
-import { errorReply, STALE_READ, UNCOMMITTED_READ } from "./refusals.ts";
+import { errorReply, STALE_READ, UNCOMMITTED_READ, UNCOMMITTED_WRITE, UNCONFIRMED_WRITE } from "./refusals.ts";
 
 /** The RESP bytes of one reply, in pieces that nobody changes. A long reply is never joined on its way to a client. */
 export type Reply = readonly Buffer[];
@@ -35,9 +36,11 @@ export interface ReplyTaker {
 /**
  * Returns the final answer to a forwarded call: `reply`, or `error` if it is set. If the error means that a read may be stale,
  * returns `HANDED_BACK` instead. The peer then retries the read at the new leader.
+ * @param hasTicket whether the peer can find out the outcome of an unconfirmed write by itself.
  */
-export function settledForPeer(reply: Reply, error: string | undefined): Reply {
+export function settledForPeer(reply: Reply, error: string | undefined, hasTicket: boolean): Reply {
   if (error === undefined) return reply;
+  if (hasTicket && (error === UNCOMMITTED_WRITE || error === UNCONFIRMED_WRITE)) return [IN_DOUBT];
   return error === STALE_READ || error === UNCOMMITTED_READ ? HANDED_BACK : [errorReply(error)];
 }
 

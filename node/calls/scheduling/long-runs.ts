@@ -123,9 +123,9 @@ export class LongRuns {
   }
 
   #begin(entry: Entry): void {
-    const { command, argv, isAcross, table } = entry.call;
+    const { command, argv, isAcross, table, ticket } = entry.call;
     const progress = entry.queued?.progress ?? {
-      run: entry.executor.beginLong(command, argv, isAcross ? table : undefined),
+      run: entry.executor.beginLong(command, argv, { reach: isAcross ? table : undefined, ticket }),
       pauses: this.#deps.rests.begin(),
       pieces: [],
       sizeBytes: 0,

@@ -108,7 +108,7 @@ export const listPopCommands = defineCommands("list", [
     flags: ["write", "movablekeys"],
     keys: numberedKeys(READ_AND_DELETE, 1),
     execute: executePopSeveral,
-    traits: ["visitsKeys"],
+    traits: ["pop", "visitsKeys"],
     events: popEvents("l", (argv) => `${endOf(argv, 1)[0]}pop`),
     effects: numberedPopEffects,
     docs: "7.0.0 | O(M + log N) where M is the number of elements returned | Removes and returns elements from an end of the first list that has any.",

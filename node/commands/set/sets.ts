@@ -286,6 +286,7 @@ export const setCommands: readonly DataCommand[] = [
       name: "spop",
       arity: -2,
       flags: ["write", "random", "fast"],
+      traits: ["pop"],
       keys: oneKey(READ_AND_DELETE),
       execute: inSteps(() => new RedisSet(), executeSpop),
       events: popEvents("s", () => "spop"),

@@ -64,6 +64,8 @@ export type CommandTrait =
    * The old leader may have executed it, and a retry would then move a second element.
    */
   | "unrepeatable"
+  /** The command returns the elements that it takes from a key, so its receipt keeps a reply of any size. A blocking write needs no such trait. */
+  | "pop"
   /** The reply is a statistic for INFO. It includes unconfirmed writes, so it waits for no follower of a synchronous table. */
   | "statistic"
   /** The command runs a script, so only the executing node knows which keys it reads. */

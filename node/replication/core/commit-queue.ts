@@ -113,7 +113,10 @@ export class CommitQueue<Slot = number> {
   }
 
   /** Removes the oldest turn if all its ends pass `isCommitted`, and returns its last index in each slot. */
-  takeCommitted(isCommitted: (slot: Slot, index: number) => boolean, judge?: JudgeTurn<Slot>): ReadonlyMap<Slot, number> | undefined {
+  takeCommitted(
+    isCommitted: (slot: Slot, index: number) => boolean,
+    judge?: JudgeTurn<Slot>,
+  ): ReadonlyMap<Slot, number> | undefined {
     const [batch] = this.#batches;
     if (batch === undefined || batch === this.#open) return undefined;
     const { ends, missing } = batch;

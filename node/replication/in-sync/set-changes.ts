@@ -108,7 +108,9 @@ export class SetChanges {
     const { leaders } = this.#deps;
     this.#marks = [...leaders.groups].flatMap((group) => {
       group.hasFailedFollower = false;
-      const marked = [...group.slots.values()].flatMap((slot) => slot.followers.map((follower) => ({ slot, follower })));
+      const marked = [...group.slots.values()].flatMap((slot) =>
+        slot.followers.map((follower) => ({ slot, follower })),
+      );
       return [...Map.groupBy(marked, ({ follower }) => follower.node)].map(([node, all]) => ({
         group,
         node,

@@ -9,8 +9,8 @@
 import { assert } from "../../base/assert.ts";
 import type { NodeId, ReplicaId } from "../../meta/ids.ts";
 import type { Replica } from "../../meta/topology/topology.ts";
-import type { Follower } from "../streams/leader.ts";
 import { FLOWING_BYTES } from "../channel.ts";
+import type { Follower } from "../streams/leader.ts";
 
 /** The end of the slot's log in a term. An awaited follower must reach it to become a member. */
 interface JoinPoint {
@@ -20,8 +20,7 @@ interface JoinPoint {
 
 /** `epoch` is that of the topology in which the follower became awaited. */
 type Standing =
-  | { readonly kind: "awaited"; readonly epoch: number; readonly joinPoint?: JoinPoint }
-  | { readonly kind: "member" };
+  { readonly kind: "awaited"; readonly epoch: number; readonly joinPoint?: JoinPoint } | { readonly kind: "member" };
 
 /** An entry that the follower has not acknowledged, and how things stood when it last made progress. */
 interface Debt {

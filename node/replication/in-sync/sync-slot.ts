@@ -66,7 +66,8 @@ export class SyncSlot implements UnconfirmedWrites {
   use(wanted: WantedReplica): void {
     this.wanted = wanted;
     this.followers = wanted.others.filter(isMarked).map((replica) => {
-      const follower = this.followers.find(({ id }) => id === replica.id) ?? new SetFollower(replica, this.#findFollower);
+      const follower =
+        this.followers.find(({ id }) => id === replica.id) ?? new SetFollower(replica, this.#findFollower);
       follower.mark(replica);
       return follower;
     });

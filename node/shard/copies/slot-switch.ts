@@ -70,7 +70,9 @@ async function logPosition(
   position: LogPosition & { readonly replacedCrc: number },
   deps: SlotCopiesDeps,
 ): Promise<void> {
-  const { writer, syncer } = deps.node.log;
+  const { writer, syncer, receipts } = deps.node.log;
+  if (!(await receipts.admitCopy(log)))
+    throw new OperatingError("SnapshotRefused", "cannot create a file in the binlog's directory; retrying");
   writer.appendPosition(log, log.replica, position);
   await endTurns(deps);
   // Check the log's position to learn whether the record was written, because a failed write rolls that position back.

@@ -4,9 +4,11 @@ import type { Argv } from "../../base/argv.ts";
 import { assert } from "../../base/assert.ts";
 import { delay } from "../../base/clock.ts";
 import type { SlotLog } from "../../binlog/log-index.ts";
+import type { Receipt } from "../../binlog/receipts/receipt.ts";
 import type { DataCommand, DataContext } from "../../commands/table/command.ts";
+import type { Ticket } from "../../meta/ticket.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
-import type { LongRun, SlotExecutor, StepOutcome } from "../executor.ts";
+import type { CommandRequest, LongRun, SlotExecutor, StepOutcome } from "../executor.ts";
 import type { KeyspaceCounts } from "../keyspace-counts.ts";
 import type { CallLoads } from "../misses/call-loads.ts";
 import type { ShardNode } from "../shard-node.ts";
@@ -19,10 +21,11 @@ const SERVING_POLL_MS = 2;
 /** The last step of a long write, which is one transaction of the slot. */
 export interface PreparedWrite {
   readonly command: DataCommand;
+  readonly ticket?: Ticket | undefined;
   readonly loads: CallLoads;
   execute(context: Omit<DataContext, "argv">): void;
   /** Appends the log entry. It is called just before the commit, and only if `execute` changed data. */
-  append(): void;
+  append(receipt: Receipt | undefined): void;
 }
 
 /** What a run needs of its SlotShard. */
@@ -38,6 +41,8 @@ export interface RunHost extends Pick<SlotExecutor, "onTouched" | "isServing" | 
   noteUse(): void;
   /** Whether the command may run now. If not, the slot stores the reason in its `refusal`. */
   admits(command: DataCommand): boolean;
+  /** Whether a forwarded write with this ticket may still run here. */
+  takesTicket(ticket: Ticket): boolean;
   /** Refuses the run temporarily, so that the caller starts the command again. */
   refuseForNow(): "refused";
   refuseFault(thrown: unknown): "refused";
@@ -49,16 +54,18 @@ export abstract class SlotRun implements LongRun {
   protected readonly node: ShardNode;
   protected readonly command: DataCommand;
   protected readonly argv: Argv;
+  protected readonly ticket: Ticket | undefined;
   #loading: Promise<void> = Promise.resolve();
   #interruptionCount: number | undefined;
   #unservedSinceMs: number | undefined;
   #isEnded = false;
 
-  constructor(host: RunHost, node: ShardNode, call: { readonly command: DataCommand; readonly argv: Argv }) {
+  constructor(host: RunHost, node: ShardNode, call: CommandRequest) {
     this.host = host;
     this.node = node;
     this.command = call.command;
     this.argv = call.argv;
+    this.ticket = call.ticket;
   }
 
   step(reply: ReplyWriter): StepOutcome {
@@ -114,6 +121,7 @@ export abstract class SlotRun implements LongRun {
     const holding = this.holdOn() ?? this.#awaitServing();
     if (holding !== undefined) return this.waitFor(holding);
     if (!host.admits(this.command)) return "refused";
+    if (this.ticket !== undefined && !host.takesTicket(this.ticket)) return host.refuseForNow();
     this.#interruptionCount ??= host.interruptionCount;
     if (this.#interruptionCount !== host.interruptionCount) return host.refuseForNow();
     const { leaderships } = this.node;

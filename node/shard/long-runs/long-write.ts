@@ -6,6 +6,7 @@
 
 import type { Argv } from "../../base/argv.ts";
 import { LARGE_ENTRY_BYTES } from "../../binlog/entry.ts";
+import { appendGroup } from "../../binlog/group-writer.ts";
 import { sliceWrite } from "../../commands/steps/write-slices.ts";
 import type { DataCommand } from "../../commands/table/command.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
@@ -91,9 +92,10 @@ export class LongWrite extends SlotRun {
   }
 
   #prepared(loads: CallLoads): PreparedWrite {
-    const { command, argv, node, host } = this;
+    const { command, argv, ticket, node, host } = this;
     return {
       command,
+      ticket,
       loads,
       execute: (context) => {
         context.tx.database = argv.database;
@@ -101,9 +103,11 @@ export class LongWrite extends SlotRun {
         node.events.run(host.log.table, { ...command, execute }, { argv, ...context });
         this.#announce = node.events.announceLast;
       },
-      append: () => {
-        if (this.#payload === undefined) node.log.writer.append(host.log, node.stamp, argv);
-        else node.log.writer.appendPrepared(host.log, node.stamp, this.#payload);
+      append: (receipt) => {
+        const [{ writer }, prepared] = [node.log, this.#payload];
+        if (receipt !== undefined) prepared?.addReceipt(receipt);
+        if (prepared === undefined) appendGroup(writer, node.stamp, [{ log: host.log, commands: [{ argv }], receipt }]);
+        else writer.appendPrepared(host.log, node.stamp, prepared);
         this.#drafted?.beforeCommit();
       },
     };

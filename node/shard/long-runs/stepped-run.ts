@@ -32,8 +32,9 @@ import { ERRORS } from "../../resp/error-texts.ts";
 import { ReplyWriter } from "../../resp/reply.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
 import { REPLY_HEAD_BYTES } from "../changes/keyspace-events.ts";
-import type { BatchStep, StepOutcome } from "../executor.ts";
+import type { BatchStep, CommandRequest, StepOutcome } from "../executor.ts";
 import type { QueuePlace } from "../named-queues.ts";
+import { KeptReply, mustJoinRing } from "../receipts/make-receipt.ts";
 import type { ShardNode } from "../shard-node.ts";
 import { MAX_ENTRY_BYTES, TOO_LARGE } from "../slot-data.ts";
 import type { RunSlot } from "../transactions/run-slot.ts";
@@ -102,6 +103,8 @@ export class SteppedRun extends SlotRun {
   /** The bytes of `#reply` that earlier steps have passed to the caller. */
   #passedBytes = 0;
   #replyHead: Buffer | undefined;
+  readonly #keptReply =
+    this.ticket && new KeptReply({ ticket: this.ticket, command: this.command, memory: this.node.deps.memory });
   #isReplyFinal = steppingOf(this.command)?.keepsReply !== true;
   #lookups = { found: 0, absent: 0 };
   #lock: KeyLock | undefined;
@@ -115,7 +118,7 @@ export class SteppedRun extends SlotRun {
   /** A promise that `#work` sets before it yields. The next step must wait for it. */
   #awaited: Promise<void> | undefined;
 
-  constructor(host: RunHost, node: ShardNode, call: BatchStep & { readonly layout: SlotLayout | undefined }) {
+  constructor(host: RunHost, node: ShardNode, call: CommandRequest & { readonly layout: SlotLayout | undefined }) {
     super(host, node, call);
     this.#layout = call.layout;
     histories.set(this.argv, this.#history);
@@ -321,6 +324,9 @@ export class SteppedRun extends SlotRun {
   #commit(stamp: StepStamp): void {
     const { node } = this;
     const bySlot = Map.groupBy(this.#writes, ({ slot }) => slot);
+    const ring = this.#keptReply !== undefined && bySlot.size > 0 ? this.#listRing() : new Set<RunSlot>();
+    for (const slot of ring) bySlot.getOrInsert(slot, []);
+    let logged: RunSlot[];
     const counted = countedLookups();
     const open: RunSlot[] = [];
     Object.assign(node.stamp, stamp, { mayMiss: false });
@@ -334,11 +340,11 @@ export class SteppedRun extends SlotRun {
           stepped.apply(slot.data.tx);
         }
       }
-      const members = [...bySlot].flatMap(([{ log, data }, commands]) =>
-        data.hasChanges() ? [{ log, commands }] : [],
+      const hasChanges = open.some(({ data }) => data.hasChanges());
+      logged = open.filter((slot) => slot.data.hasChanges() || (hasChanges && ring.has(slot)));
+      this.#append(
+        logged.map((slot) => ({ log: slot.log, commands: (slot.data.hasChanges() && bySlot.get(slot)) || [] })),
       );
-      if (this.#payload && members[0]) node.log.writer.appendPrepared(members[0].log, node.stamp, this.#payload);
-      else appendGroup(node.log.writer, node.stamp, members);
     } catch (thrown) {
       for (const slot of open.reverse()) slot.data.rollback();
       throw thrown;
@@ -347,7 +353,7 @@ export class SteppedRun extends SlotRun {
     if (this.#stage !== undefined) node.stages.forget(this.#stage.slot);
     // End the first transaction last, because ending it may evict cached data that the other transactions point to.
     for (const slot of open.reverse()) {
-      if (slot.data.hasChanges()) slot.keepChanges();
+      if (logged.includes(slot)) slot.keepChanges();
       else slot.data.rollback();
     }
     Object.assign(lookups, counted);
@@ -357,12 +363,40 @@ export class SteppedRun extends SlotRun {
     this.#announce?.();
   }
 
+  /** Returns the slots that need an entry beside a receipt, whether they have changed or not. */
+  #listRing(): Set<RunSlot> {
+    const { host, node } = this;
+    const isNeeded = (slot: RunSlot) => slot.log === host.log || mustJoinRing(slot, node.leaderships.isTimeDue(slot));
+    return new Set(this.#slots.keys().filter(isNeeded));
+  }
+
+  #append(members: readonly { readonly log: RunSlot["log"]; readonly commands: readonly PreparedWrite[] }[]): void {
+    const { node, host } = this;
+    const [prepared, [first]] = [this.#payload, members];
+    if (first === undefined) return;
+    const receipt = this.#keptReply?.toReceipt();
+    if (prepared !== undefined && members.length === 1) {
+      if (receipt !== undefined) prepared.addReceipt(receipt);
+      node.log.writer.appendPrepared(first.log, node.stamp, prepared);
+    } else {
+      // An entry of a ring cannot be written ahead, so a large one is encoded again, without a copy of its arguments.
+      const entries = members.map(({ log, commands }) => ({
+        log,
+        commands,
+        receipt: log === host.log ? receipt : undefined,
+        isLent: prepared !== undefined && commands.length > 0,
+      }));
+      appendGroup(node.log.writer, node.stamp, entries);
+    }
+  }
+
   #passReply(to: ReplyWriter, maxBytes: number): void {
     const from = this.#reply;
     if (!this.#isReplyFinal || from.length === 0) return;
     this.#keepReplyHead();
     const end = Math.min(from.length, this.#passedBytes + maxBytes);
     to.raw(from.buf, this.#passedBytes, end);
+    this.#keptReply?.add(from.buf.subarray(this.#passedBytes, end));
     this.#passedBytes = end < from.length ? end : 0;
     if (end === from.length) from.rewind(0);
   }

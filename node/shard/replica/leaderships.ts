@@ -170,6 +170,11 @@ export class Leaderships {
     }
   }
 
+  /** Whether a command has found a key expired, and the slot's log has not reached that time. */
+  isTimeDue(slot: object): boolean {
+    return this.#dueMs.size > 0 && this.#dueMs.has(slot as TimedSlot);
+  }
+
   /** Forgets the expired keys that a command has found since the last call, because it will run again from its start. */
   forgetExpiries(): void {
     lookups.expiredMs = 0;

@@ -10,7 +10,7 @@
 
 import { OperatingError } from "../../base/errors.ts";
 import type { SerialQueue } from "../../base/serial-queue.ts";
-import { KIND_COMMANDS } from "../../binlog/entry.ts";
+import { hasCommands } from "../../binlog/entry.ts";
 import type { FileSystem } from "../../binlog/file-system.ts";
 import type { TableId } from "../../meta/ids.ts";
 import { MIN_TERM_LEAP } from "../../meta/topology/voters.ts";
@@ -107,7 +107,7 @@ export class LostTail {
         const read = await readEntries(log, firstIndex, FILE_BYTES);
         if (read === undefined && log.firstIndex > firstIndex) return;
         const bodies = read?.slice(0, Math.max(0, end - firstIndex)) ?? [];
-        if (bodies.some(([kind]) => kind === KIND_COMMANDS)) path = await this.#write({ firstIndex, bodies });
+        if (bodies.some(hasCommands)) path = await this.#write({ firstIndex, bodies });
         next = firstIndex + Math.max(1, bodies.length);
       });
     }

@@ -4,7 +4,7 @@ import { crc32 } from "../../base/bytes/crc32.ts";
 import {
   ENTRY_HEADER_BYTES,
   EntryHeader,
-  KIND_COMMANDS,
+  hasCommands,
   KIND_NOOP,
   readHeaderOf,
   trailerBytesOf,
@@ -76,14 +76,14 @@ export class EntryStream {
 
 /**
  * Rewrites a well-formed source entry in place, and returns its body.
- * A trailer with the source's position replaces any group link or earlier trailer.
+ * A trailer with the source's position replaces any receipt, group link or earlier trailer.
  * An entry without commands becomes a no-op. The local term and index are set later, when the entry is appended.
  */
 export function rewriteEntry(entry: SourceEntry, cluster: Buffer): Buffer {
   const { buf } = entry;
-  const hasCommands = buf[0] === KIND_COMMANDS;
-  const end = hasCommands ? entry.sizeBytes - trailerBytesOf(buf) : ENTRY_HEADER_BYTES;
-  if (!hasCommands) buf[0] = KIND_NOOP;
+  const body = buf.subarray(0, entry.sizeBytes);
+  const end = hasCommands(body) ? body.length - trailerBytesOf(body) : ENTRY_HEADER_BYTES;
+  if (!hasCommands(body)) buf[0] = KIND_NOOP;
   buf[1] = FLAG_SOURCED;
   buf.set(cluster, end);
   writeSourcePosition(buf, end + CLUSTER_ID_BYTES, entry);

@@ -1,6 +1,7 @@
 /** Implements `ScriptRuns`, which reserves a table on this node while a long script or EXEC runs. */
 
 import { assert, present } from "../../base/assert.ts";
+import type { Receipt } from "../../binlog/receipts/receipt.ts";
 import type { ScanCursors } from "../../commands/keys/scan-cursors.ts";
 import type { ScriptHost } from "../../commands/table/command.ts";
 import type { TableReach } from "../../commands/table/key-slots.ts";
@@ -43,10 +44,10 @@ export class HeldTables implements ScriptRuns {
     const run = new TableRun(node, home, { reach, lastingStamp });
     const version = this.#versionOf(table);
     const isIntact = () => this.#versionOf(table) === version;
-    const commit = () => {
+    const commit = (receipt: Receipt | undefined) => {
       assert(isIntact(), "a lasting run is committed on the data that it began with");
       node.leaderships.admitHeldExpiries(table);
-      run.commit();
+      run.commit(receipt);
     };
     node.heldTables.add(table);
     return {

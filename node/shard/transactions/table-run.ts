@@ -17,6 +17,7 @@ import { OperatingError } from "../../base/errors.ts";
 import { Prng } from "../../base/prng.ts";
 import { drawByWeight } from "../../base/weighted-draw.ts";
 import { appendGroup } from "../../binlog/group-writer.ts";
+import type { Receipt } from "../../binlog/receipts/receipt.ts";
 import type { KeyEvent } from "../../commands/events/key-events.ts";
 import { slotInTransaction } from "../../commands/keys/key-search.ts";
 import type { ScanCursors } from "../../commands/keys/scan-cursors.ts";
@@ -44,6 +45,7 @@ import type { Loads } from "../../engine/transactions/loads.ts";
 import { type SlotTransactions, TrialTransaction } from "../../engine/transactions/trial-transaction.ts";
 import { slotOf } from "../../meta/slot.ts";
 import { INTERNAL_DATABASE } from "../../meta/tables/databases.ts";
+import type { Ticket } from "../../meta/ticket.ts";
 import { ERRORS } from "../../resp/error-texts.ts";
 import type { ReplyWriter } from "../../resp/reply.ts";
 import { headerNumber, isErrorReply } from "../../resp/reply-scan.ts";
@@ -54,6 +56,7 @@ import type { CallLoads } from "../misses/call-loads.ts";
 import { dryRun, isInMemory, mayReadMuch } from "../misses/dry-run.ts";
 import { LastingLoads } from "../misses/lasting-loads.ts";
 import { readOnlyText } from "../read-only-text.ts";
+import { mustJoinRing } from "../receipts/make-receipt.ts";
 import { seedInBatch, writeTimeout } from "../replay/entry-replay.ts";
 import { LARGE_COMMAND_BYTES } from "../sampling/key-sampler.ts";
 import type { MutableStamp, ShardNode } from "../shard-node.ts";
@@ -85,6 +88,7 @@ export interface RunRequest {
   readonly reach: TableReach;
   /** Whether a blocking command may wait. False in an EXEC, where such a command replies as if it had timed out. */
   readonly mayBlock: boolean;
+  readonly ticket?: Ticket | undefined;
   readonly loads?: CallLoads | undefined;
 }
 
@@ -107,6 +111,8 @@ interface Share {
    * That is safe in a `LastingRun`, whose argument buffers are never reused.
    */
   isLent: boolean;
+  /** Set at the commit, in the slot to which a forwarded write was sent. */
+  receipt: Receipt | undefined;
 }
 
 export class TableRun implements LastingRun, SlotTransactions, TableSlots {
@@ -466,22 +472,32 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     await this.#loading;
   }
 
-  /** Appends the log entries, and commits the transactions. @throws `CommandRefused` before any change. */
-  commit(): void {
+  /**
+   * Appends the log entries, and commits the transactions.
+   * @param receipt is logged if the run has any effect, even one without changes, such as a published message.
+   * @throws `CommandRefused` before any change.
+   */
+  commit(receipt?: Receipt): void {
     const { log, stamp } = this.#node;
     const shares = this.#shares;
     if (this.#lastingStamp !== undefined) this.#resume(this.#lastingStamp);
     const changed = shares.filter((share) => dataOf(share).hasChanges());
+    const hasEffect = changed.length > 0 || this.#afterCommit !== undefined;
+    const logged = receipt !== undefined && hasEffect ? this.#addReceipt(receipt) : changed;
     // Check again at the commit, because the table may have become read-only while a long script or EXEC was running.
-    if (changed.length > 0 && this.#isReadOnly)
+    if (logged.length > 0 && this.#isReadOnly)
       throw new OperatingError("CommandRefused", readOnlyText(this.#home.slot));
     if (sizeOf(changed) > MAX_ENTRY_BYTES) throw new OperatingError("CommandRefused", TOO_LARGE);
-    appendGroup(log.writer, stamp, changed);
+    appendGroup(log.writer, stamp, logged);
     // End the first transaction last, because ending it may evict cached data that the other transactions point to.
-    for (let i = shares.length - 1; i >= 0; i--) {
+    for (let i = shares.length - 1, at = logged.length - 1; i >= 0; i--) {
       const share = shares[i] as Share;
-      if (dataOf(share).hasChanges()) share.slot.keepChanges();
-      else share.slot.data.rollback();
+      const data = dataOf(share);
+      if (at < 0 || share !== logged[at]) data.rollback();
+      else {
+        share.slot.keepChanges();
+        at--;
+      }
     }
     shares.length = 0;
     this.#node.executedCount += this.#executedCount;
@@ -489,6 +505,16 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
     this.#node.committingSlot = this.#home.log.slot;
     for (const run of this.#afterCommit ?? []) run();
     this.chargeCalls();
+  }
+
+  /** Gives the receipt to the home slot. Returns the shares that then get an entry, in their order. Some may have no commands. */
+  #addReceipt(receipt: Receipt): Share[] {
+    this.#home.receipt = receipt;
+    return this.#shares.filter((share) => {
+      if (dataOf(share).hasChanges()) return true;
+      share.commands.length = 0;
+      return share === this.#home || mustJoinRing(share.slot, this.#node.leaderships.isTimeDue(share.slot));
+    });
   }
 
   /**
@@ -655,7 +681,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
 }
 
 function shareOf(slot: RunSlot, lasting: LastingTransaction | undefined): Share {
-  return { slot, log: slot.log, commands: [], lasting, hasMissed: false, isLent: false };
+  return { slot, log: slot.log, commands: [], lasting, hasMissed: false, isLent: false, receipt: undefined };
 }
 
 /** Returns the slot's data, after making the run's transaction the slot's open transaction. */

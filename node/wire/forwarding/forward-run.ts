@@ -11,6 +11,7 @@
 import { Argv } from "../../base/argv.ts";
 import type { ByteReader } from "../../base/bytes/byte-reader.ts";
 import { ByteWriter } from "../../base/bytes/byte-writer.ts";
+import type { Ticket } from "../../meta/ticket.ts";
 import type { MessageCodec } from "../message-codec.ts";
 import { headOf, piecesBehind, readerOf, readJoined, sizeOfPieces } from "../pieces.ts";
 import { protocolError } from "../protocol-error.ts";
@@ -19,6 +20,9 @@ import { readArgumentCount, readCommandContext, writeCommandHead } from "./comma
 const FLAG_RESP3 = 1;
 /** Always set. */
 const FLAG_LANES = 2;
+const FLAG_SENDER = 4;
+/** The bit of a command's slot field which says that the number and term of a ticket follow. */
+const HAS_TICKET = 0x8000;
 /** The largest header of a ForwardRunReply that has a single reply. */
 const MAX_HEADER_BYTES = 32;
 /** The most commands in one ForwardRun. */
@@ -40,18 +44,32 @@ export interface ForwardRun extends ForwardRunHeader {
   readonly lanes: readonly number[];
   readonly slots: readonly number[];
   readonly commands: readonly Argv[];
+  /** The sender of all tickets in the run, if there are any. */
+  readonly sender?: { readonly id: number; readonly lowest: number } | undefined;
+  /** The ticket of each command that has one. Filled only in a received message with a sender. */
+  readonly tickets?: readonly (Ticket | undefined)[] | undefined;
   /** The encoded commands. Set only for sending. */
   readonly body: ByteWriter | undefined;
 }
 
-/** Writes a command's lane. Call it before each `writeRunCommand`. */
-export function writeRunLane(body: ByteWriter, lane: number): void {
-  body.u32(lane);
+/** Writes where the next command of a run belongs. Call `writeRunCommand` next. */
+export function writeRunPlace(
+  body: ByteWriter,
+  slot: number,
+  {
+    laneNumber,
+    ticket,
+  }: { readonly laneNumber: number; readonly ticket?: Pick<Ticket, "number" | "term"> | undefined },
+): void {
+  body.u32(laneNumber);
+  body.u16(ticket === undefined ? slot : slot | HAS_TICKET);
+  if (ticket === undefined) return;
+  body.u32(ticket.number);
+  body.varint(ticket.term);
 }
 
 /** Writes the next command of a run into its body. */
-export function writeRunCommand(body: ByteWriter, slot: number, argv: Argv): void {
-  body.u16(slot);
+export function writeRunCommand(body: ByteWriter, argv: Argv): void {
   writeCommandHead(body, argv);
   for (let i = 0; i < argv.count; i++) body.bytes(argv.buf, argv.start(i), argv.end(i));
 }
@@ -63,7 +81,11 @@ export const forwardRunCodec: MessageCodec<ForwardRun> = {
   write(out, m) {
     out.u32(m.table);
     out.u64(m.epoch);
-    out.u8((m.protocol === 3 ? FLAG_RESP3 : 0) | FLAG_LANES);
+    out.u8((m.protocol === 3 ? FLAG_RESP3 : 0) | FLAG_LANES | (m.sender === undefined ? 0 : FLAG_SENDER));
+    if (m.sender !== undefined) {
+      out.u64(m.sender.id);
+      out.u32(m.sender.lowest);
+    }
     out.varint(m.count);
     if (m.body !== undefined) out.raw(m.body.buf, 0, m.body.length);
   },
@@ -71,18 +93,35 @@ export const forwardRunCodec: MessageCodec<ForwardRun> = {
     const table = input.u32();
     const epoch = input.u64();
     const flags = input.u8();
-    if (flags > (FLAG_RESP3 | FLAG_LANES)) throw protocolError("a run of forwards with unknown flags");
+    if (flags > (FLAG_RESP3 | FLAG_LANES | FLAG_SENDER)) throw protocolError("a run of forwards with unknown flags");
     if (!(flags & FLAG_LANES)) throw protocolError("a run of forwards without lanes");
+    const sender = flags & FLAG_SENDER ? { id: input.u64(), lowest: input.u32() } : undefined;
     const count = input.count(4);
     if (count === 0 || count > MAX_RUN_COMMANDS) throw protocolError(`a run of ${count} forwards`);
     const commands: Argv[] = [];
+    const tickets: (Ticket | undefined)[] | undefined = sender && [];
     for (let i = 0; i < count; i++) {
       readLanes[i] = input.u32();
-      readSlots[i] = input.u16();
+      const slot = input.u16();
+      readSlots[i] = slot & ~HAS_TICKET;
+      if (slot < HAS_TICKET) tickets?.push(undefined);
+      else if (sender === undefined) throw protocolError("a ticket in a run without a sender");
+      else tickets?.push({ sender: sender.id, number: input.u32(), lowest: sender.lowest, term: input.varint() });
       commands.push(readCommand(input));
     }
     const protocol = flags & FLAG_RESP3 ? 3 : 2;
-    return { table, epoch, protocol, count, lanes: readLanes, slots: readSlots, commands, body: undefined };
+    return {
+      table,
+      epoch,
+      protocol,
+      count,
+      lanes: readLanes,
+      slots: readSlots,
+      commands,
+      sender,
+      tickets,
+      body: undefined,
+    };
   },
 };
 

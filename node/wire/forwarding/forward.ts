@@ -9,9 +9,11 @@
 import { Argv } from "../../base/argv.ts";
 import type { ByteReader } from "../../base/bytes/byte-reader.ts";
 import { ByteWriter } from "../../base/bytes/byte-writer.ts";
+import type { Ticket } from "../../meta/ticket.ts";
 import type { MessageCodec } from "../message-codec.ts";
 import { protocolError } from "../protocol-error.ts";
 import { commandHeadBytes, readArgumentCount, readCommandContext, writeCommandHead } from "./command-head.ts";
+import { TICKET } from "./receipts.ts";
 import { WATCH_SINCE, type WatchSince } from "./watch.ts";
 
 const EVERY_LED_SLOT = 0xffff;
@@ -21,7 +23,8 @@ const FLAG_WATCH = 4;
 /** Always set. */
 const FLAG_LANE = 8;
 const FLAG_SINCE = 16;
-const KNOWN_FLAGS = FLAG_RESP3 | FLAG_EXEC | FLAG_WATCH | FLAG_LANE | FLAG_SINCE;
+const FLAG_TICKET = 32;
+const KNOWN_FLAGS = FLAG_RESP3 | FLAG_EXEC | FLAG_WATCH | FLAG_LANE | FLAG_SINCE | FLAG_TICKET;
 /** `forwardPieces` copies arguments up to this size. A longer argument becomes its own piece, without a copy. */
 const COPIED_ARGUMENT_BYTES = 4096;
 
@@ -42,11 +45,13 @@ export interface Forward {
    * It is sent instead of `watchId` if the receiver does not hold the watch, as after a change of leader.
    */
   readonly since?: WatchSince | undefined;
+  /** Set for a write whose receipt the leader must log. */
+  readonly ticket?: Ticket | undefined;
 }
 
 /** Returns an upper bound for the size of a Forward message with these commands, not counting its `since` field. */
 export function forwardSizeBytes(commands: readonly Argv[]): number {
-  let size = 32;
+  let size = 64;
   for (const argv of commands) size += commandHeadBytes(argv) + 8 * argv.count + argv.sizeBytes();
   return size;
 }
@@ -66,6 +71,7 @@ export const forwardCodec: MessageCodec<Forward> = {
     const watchId = flags & FLAG_WATCH ? input.u32() : undefined;
     const lane = input.u32();
     const since = flags & FLAG_SINCE ? WATCH_SINCE.read(input) : undefined;
+    const ticket = flags & FLAG_TICKET ? TICKET.read(input) : undefined;
     const commands = readCommands(input);
     const isExec = (flags & FLAG_EXEC) !== 0;
     if (!isExec && commands.length !== 1) throw protocolError(`${commands.length} commands that are no EXEC`);
@@ -79,6 +85,7 @@ export const forwardCodec: MessageCodec<Forward> = {
       watchId,
       lane,
       since,
+      ticket,
     };
   },
 };
@@ -106,11 +113,16 @@ function writeHeader(out: ByteWriter, m: Forward): void {
   out.u32(m.table);
   out.u16(m.scope.slot === "leading" ? EVERY_LED_SLOT : m.scope.slot);
   out.u64(m.epoch);
-  const following = (m.watchId === undefined ? 0 : FLAG_WATCH) | (m.since === undefined ? 0 : FLAG_SINCE) | FLAG_LANE;
+  const following =
+    (m.watchId === undefined ? 0 : FLAG_WATCH) |
+    (m.since === undefined ? 0 : FLAG_SINCE) |
+    (m.ticket === undefined ? 0 : FLAG_TICKET) |
+    FLAG_LANE;
   out.u8((m.protocol === 3 ? FLAG_RESP3 : 0) | (m.isExec ? FLAG_EXEC : 0) | following);
   if (m.watchId !== undefined) out.u32(m.watchId);
   out.u32(m.lane);
   if (m.since !== undefined) WATCH_SINCE.write(out, m.since);
+  if (m.ticket !== undefined) TICKET.write(out, m.ticket);
   out.varint(m.commands.length);
 }
 

@@ -302,9 +302,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
   },
   "read-by-node-lease": {
     file: "node/replication/consensus/led-group.ts",
-    edits: [
-      ["if (nowMs < this.#grantedUntilMs) return true;", "if (this.#world.host.lease.isHeld) return true;"],
-    ],
+    edits: [["if (nowMs < this.#grantedUntilMs) return true;", "if (this.#world.host.lease.isHeld) return true;"]],
     foundBy: /^stale read/,
     story: "consistent/hiddenLeader",
   },

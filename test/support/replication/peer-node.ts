@@ -32,6 +32,8 @@ export const IGNORED_BY_DIALER = {
   streamGrantAsk: ignore,
   commits: ignore,
   fsyncAsk: ignore,
+  laterTerm: ignore,
+  unexecuted: ignore,
   logMark: ignore,
   logLost: ignore,
   positionsAnswer: ignore,
@@ -61,6 +63,7 @@ export const IGNORED_BY_DIALER = {
 };
 
 export const IGNORED_BY_ACCEPTOR = {
+  unexecutedAsk: ignore,
   heartbeat: ignore,
   voteAsk: ignore,
   outranked: ignore,

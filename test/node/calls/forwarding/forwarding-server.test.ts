@@ -272,7 +272,7 @@ test("a reply that is too large for a message becomes an error", () => {
   const sendLarge = (_name: string, _id: number, pieces: readonly Buffer[]) => {
     sent = String(pieces.at(-1));
   };
-  new RunReplies({ link: { send() {}, sendLarge }, id: 1, epoch: 1 }).senderOf(0)(
+  new RunReplies({ link: { send() {}, sendLarge }, id: 1, epoch: 1 }, false).senderOf(0)(
     new Array(1024).fill(Buffer.alloc(MIB)),
   );
   expect(sent).toBe("-ERR the command was executed, but its reply is too large to be forwarded\r\n");

@@ -65,7 +65,7 @@ async function followerOf(leader: Site, term = 1): Promise<Site> {
 function begin(site: Site, parts: Parts | Argv): TestRun {
   const { shard } = site.replica(0);
   const { command, argv } = callOf(parts);
-  const beginLong = () => shard.beginLong(command, argv, REACH);
+  const beginLong = () => shard.beginLong(command, argv, { reach: REACH });
   return new TestRun(Object.create(shard, { beginLong: { value: beginLong } }), argv);
 }
 

@@ -94,7 +94,7 @@ async function beginLong(node: TestDataPlane, parts: Parts | Argv): Promise<Test
     const outcome = reach ? shard.executeAcross({ ...call, table: reach }, reply) : shard.execute(call, reply);
     if (typeof outcome === "string") {
       expect(outcome).toBe("long");
-      const beginLong = () => shard.beginLong(call.command, call.argv, reach);
+      const beginLong = () => shard.beginLong(call.command, call.argv, { reach });
       return new TestRun(
         {
           beginLong,

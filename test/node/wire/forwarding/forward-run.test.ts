@@ -6,7 +6,7 @@ import {
   forwardRunCodec,
   forwardRunReplyCodec,
   writeRunCommand,
-  writeRunLane,
+  writeRunPlace,
 } from "../../../../node/wire/forwarding/forward-run.ts";
 import { FrameWriter } from "../../../../node/wire/frame.ts";
 import { protocolError } from "../../../../node/wire/protocol-error.ts";
@@ -24,8 +24,8 @@ function framed(type: number, write: (out: FrameWriter) => void): string {
 function runOf(...commands: readonly [slot: number, argv: Argv][]) {
   const body = new ByteWriter();
   for (const [slot, argv] of commands) {
-    writeRunLane(body, 2);
-    writeRunCommand(body, slot, argv);
+    writeRunPlace(body, slot, { laneNumber: 2 });
+    writeRunCommand(body, argv);
   }
   return { table: 1, epoch: 9, protocol: 2 as const, count: commands.length, lanes: [], slots: [], commands: [], body };
 }
@@ -65,9 +65,20 @@ it("a batch of forwarded commands and its replies round-trip through encoding", 
   expect(got.buf.toString("latin1", got.start, got.start + 5)).toBe("+OK\r\n");
 });
 
+it("the writes of a batch keep their tickets, and its reads get none", () => {
+  const run = runOf([3, Argv.of("GET", "k")]);
+  writeRunPlace(run.body, 16_383, { laneNumber: 2, ticket: { number: 7, term: 300 } });
+  writeRunCommand(run.body, Argv.of("DEL", "k"));
+  const out = new ByteWriter();
+  forwardRunCodec.write(out, { ...run, count: 2, sender: { id: 2 ** 47, lowest: 5 } });
+  const { slots, tickets } = read(forwardRunCodec, out.written());
+  expect([slots[1], tickets]).toEqual([16_383, [undefined, { sender: 2 ** 47, number: 7, lowest: 5, term: 300 }]]);
+});
+
 it.each([
   ["an empty batch", forwardRunCodec, "00000001 0000000000000009 02 00"],
-  ["unknown flags", forwardRunCodec, "00000001 0000000000000009 06 01 00000002 0003 01 0141"],
+  ["unknown flags", forwardRunCodec, "00000001 0000000000000009 0a 01 00000002 0003 01 0141"],
+  ["a ticket without a sender", forwardRunCodec, "00000001 0000000000000009 02 01 00000002 8003 00000007 02 01 0141"],
   ["a batch without lanes", forwardRunCodec, "00000001 0000000000000009 00 01 0003 01 0141"],
   ["a command without a name", forwardRunCodec, "00000001 0000000000000009 02 01 00000002 0003 00 00"],
   ["a truncated batch", forwardRunCodec, "00000001 0000000000000009 02 01 00000002 0003 02 0141"],
