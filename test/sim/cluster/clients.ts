@@ -8,6 +8,7 @@ import { commandCall } from "../../../node/calls/slot-call.ts";
 import { commandNamed } from "../../../node/commands/registry.ts";
 import { SlotShard } from "../../../node/shard/slot-shard.ts";
 import type { Machine, NodeProcess } from "./machine.ts";
+import { watchOutcome } from "./receipts/excuses.ts";
 import { findSlotKeys } from "./slot-keys.ts";
 import type { Entry } from "./synchronous/invariants.ts";
 import type { SimulatedWorld } from "./world.ts";
@@ -96,11 +97,13 @@ export class Clients {
     node.openCount++;
     node.process.soon(async () => {
       const { calls } = node;
-      const reply = await calls?.ask(
-        commandCall({ table: calls.tables.default, slot, protocol: 2 }, commandNamed(argv.text(0)), argv),
-      );
+      const call =
+        calls && commandCall({ table: calls.tables.default, slot, protocol: 2 }, commandNamed(argv.text(0)), argv);
+      const checkOutcome = call && watchOutcome(node, call);
+      const reply = await (call && calls.ask(call));
       node.openCount--;
       command.reply = String(reply);
+      checkOutcome?.(command.reply);
       command.readTerm = this.#readTerms.get(`${slot} ${command.reply}`);
       command.repliedMs = world.nowMs;
       if (isWrite && hasSucceeded(command)) this.lastAcknowledged = command;

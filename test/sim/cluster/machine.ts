@@ -39,6 +39,7 @@ interface Surroundings {
   readonly world: SimulatedWorld;
   readonly network: Network;
   readonly managers: Managers;
+  readonly machines: readonly Machine[];
   readonly shape: {
     readonly fsync: FsyncPolicy;
     readonly clocks?: number;

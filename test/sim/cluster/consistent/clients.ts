@@ -13,6 +13,7 @@ import { SlotShard } from "../../../../node/shard/slot-shard.ts";
 import { testMemory } from "../../../support/limits/test-memory.ts";
 import type { Shape } from "../cluster.ts";
 import type { NodeProcess } from "../machine.ts";
+import { watchOutcome } from "../receipts/excuses.ts";
 import { findSlotKeys, slotOfKey } from "../slot-keys.ts";
 import type { SimulatedWorld } from "../world.ts";
 import { AppendHistory, type Write } from "./history.ts";
@@ -289,7 +290,9 @@ export class ConsistentClients {
     node.openCount++;
     world.note(`${text} is sent`);
     node.process.soon(async () => {
+      const checkOutcome = watchOutcome(node, call);
       const reply = String(await (request.ask?.(call) ?? calls.ask(call)));
+      checkOutcome(reply);
       node.openCount--;
       Object.assign(exchange, { reply, repliedMs: world.nowMs });
       world.note(`${text} gets ${reply.replaceAll(/(<\d+>)+(?=<)/g, "…").replaceAll("\r\n", " ")}`);
