@@ -40,6 +40,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   "sim-mixed": seeded("sim", 200),
   "sim-synchronous": seeded("sim STORY=synchronous", 210),
   "sim-consistent": seeded("sim STORY=consistent", 200),
+  "sim-receipts": seeded("sim STORY=receipts", 200),
   "sim-ordered": seeded("sim STORY=ordered", 48),
   "sim-warming": seeded("sim STORY=warming", 52),
   "sim-approximate": seeded("sim STORY=approximate", 24),

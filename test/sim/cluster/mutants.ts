@@ -4,6 +4,7 @@ import { present } from "../../../node/base/assert.ts";
 import { FLAG_ABSENT } from "../../../node/engine/cache/cache-entry.ts";
 import { type Patch, patchSources, replaceSources } from "../../support/runner/source-patches.ts";
 import type { Shape } from "./cluster.ts";
+import { RECEIPT_MUTANTS } from "./receipts/mutants.ts";
 import { SYNCHRONOUS_MUTANTS } from "./synchronous/mutants.ts";
 
 export interface Mutant extends Patch {
@@ -410,6 +411,7 @@ export const MUTANTS: Readonly<Record<string, Mutant>> = {
     withoutAssertion('assert(space.remappedIndex <= storedIndex, "the stored slot has the same databases");'),
   ),
   ...SYNCHRONOUS_MUTANTS,
+  ...RECEIPT_MUTANTS,
 };
 
 /**

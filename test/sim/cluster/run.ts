@@ -8,6 +8,7 @@
  *   STORY=approximate   the warming story with `keyCount: Approximate`, whose counts must become exact
  *   STORY=stubs         the warming story with stubs, bulk flushes and kept expiry entries, which are compared with the database
  *   STORY=cuts          checks the replies that clients get behind a lasting network cut
+ *   STORY=receipts      a forwarded write runs once and gets its true reply, although its leader or link fails
  *
  * STORY=consistent/kill selects one story of a family.
  * MUTANT=name plants a mutant (mutants.ts), and CONTROL=1 only uses its cluster settings. `make sim-mutants` takes several names.

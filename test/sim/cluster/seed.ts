@@ -55,6 +55,8 @@ async function setStage(
   if (typeof story === "object") return setLargeStage(world, story);
   // Import these stories lazily, because only they need the client port, whose modules take long to load.
   if (story === "cuts") return (await import("./cuts/stories.ts")).setCutStage(world, seed);
+  if (story?.startsWith("receipts"))
+    return (await import("./receipts/scenarios.ts")).setReceiptStage(world, seed, story);
   if (story === "ordered") return (await import("./ordered/story.ts")).setOrderedStage(world, seed);
   if (story === "approximate") return (await import("./warming/approximate-story.ts")).setApproximateStage(world, seed);
   if (story === "stubs") return (await import("./warming/stub-story.ts")).setStubStage(world, seed);

@@ -13,11 +13,13 @@ class AcceptedSocket extends EventEmitter {
   readonly writableLength = 0;
   readonly #node: NodeProcess;
   readonly #receive: (bytes: Buffer) => void;
+  readonly #onClose: () => void;
   readonly #unread: Buffer[] = [];
   #isPaused = false;
 
-  constructor(node: NodeProcess, receive: (bytes: Buffer) => void) {
+  constructor(node: NodeProcess, receive: (bytes: Buffer) => void, onClose: () => void) {
     super();
+    this.#onClose = onClose;
     this.#node = node;
     this.#receive = receive;
   }
@@ -53,7 +55,7 @@ class AcceptedSocket extends EventEmitter {
   }
 
   destroy(): void {
-    this.#node.machine.around.world.fail(`closed connection: ${this.#node.machine.host} has closed a client`);
+    this.#onClose();
   }
 
   destroySoon(): void {
@@ -63,21 +65,27 @@ class AcceptedSocket extends EventEmitter {
 
 export class Connection {
   readonly node: NodeProcess;
+  isClosed = false;
   readonly #socket: AcceptedSocket;
   readonly #splitter = new ReplySplitter(2);
   readonly #chunks: Buffer[] = [];
   #dueCount = 0;
 
-  constructor(node: NodeProcess) {
-    this.node = node;
-    this.#socket = new AcceptedSocket(node, (bytes) => this.#receive(bytes));
+  /** @param mayBeClosed is asked when the node closes the connection. Unless it returns true, the run fails. */
+  constructor(node: NodeProcess, mayBeClosed = () => false) {
     const { host, around } = node.machine;
+    const onClose = () => {
+      if (!this.isClosed && !mayBeClosed()) around.world.fail(`closed connection: ${host} has closed a client`);
+      this.close();
+    };
+    this.node = node;
+    this.#socket = new AcceptedSocket(node, (bytes) => this.#receive(bytes), onClose);
     node.process.soon(() => around.network.clientPorts.get(host)?.(this.#socket));
   }
 
   /** Whether replies are outstanding and the node is still alive to send them. */
   get isWaiting(): boolean {
-    return this.#dueCount > 0 && this.node.process.isAlive;
+    return this.#dueCount > 0 && !this.isClosed && this.node.process.isAlive;
   }
 
   send(commands: readonly (readonly string[])[]): void {
@@ -92,7 +100,16 @@ export class Connection {
     return this.#dueCount === 0 ? decodeReplies(Buffer.concat(this.#chunks)) : undefined;
   }
 
+  /** Ends the connection. Outstanding replies never arrive. */
+  close(): void {
+    if (this.isClosed) return;
+    this.isClosed = true;
+    if (this.#dueCount > 0) this.node.openCount--;
+    this.node.process.soon(() => this.#socket.emit("close"));
+  }
+
   #receive(bytes: Buffer): void {
+    if (this.isClosed) return;
     this.#chunks.push(bytes);
     // A subscriber also gets messages, when no reply is due.
     const count = Math.min(this.#dueCount, this.#splitter.feed(bytes).length);
