@@ -80,12 +80,14 @@ describe.runIf(hasCluster())("outages of a machine that runs a Pika node", () =>
     const node = await shop.victim();
     const pods = (await podsOn(node)).map(({ metadata }) => metadata.name);
     const volumes = (await claims()).map(({ spec }) => spec.volumeName);
-    await shop.underLoad("lost", async () => {
+    const report = await shop.underLoad("lost", async () => {
       await shop.stage.cluster.loseNode(node);
       await isUnreachable(node);
       await shop.stage.cluster.reviveNode(node);
       await healed();
     });
+    // A crashed node sends no reply, and the other nodes find out the outcome of the writes that they had forwarded to it.
+    expect(Object.keys(report.errorReplies).filter((kind) => kind.includes("outcome unknown"))).toEqual([]);
     expect((await podsOn(node)).map(({ metadata }) => metadata.name)).toEqual(pods);
     expect((await claims()).map(({ spec }) => spec.volumeName)).toEqual(volumes);
   }, 480_000);

@@ -50,7 +50,7 @@ spec: {clusterRef: {name: catch}, slots: 8, replicas: 2}
 
 /** Lists the segment files of node 0's binlog. */
 function segments(): string[] {
-  return readdirSync(join(cluster.dataOf("node-0"), "binlog"));
+  return readdirSync(join(cluster.dataOf("node-0"), "binlog")).filter((name) => name.endsWith(".log"));
 }
 
 /**

@@ -10,7 +10,7 @@ import { LocalClusterProcess } from "../support/processes/local-cluster.ts";
 
 const NODES = [0, 1, 2];
 const PATIENT = { timeout: 60_000 };
-const REFUSAL = /^(ERR outcome unknown|TRYAGAIN|CLUSTERDOWN)/;
+const REFUSAL = /^(TRYAGAIN|CLUSTERDOWN)/;
 let cluster: LocalClusterProcess;
 
 function writeManifest(fieldsOfDefault: string): string {
@@ -70,7 +70,7 @@ describe("consistent tables", { timeout: 180_000 }, () => {
     await expectNothingLost(writer, 0);
   });
 
-  test("the replicas elect a new leader while the manager is down, and lose no write", async () => {
+  test("the replicas elect a new leader while the manager is down, and no write is lost or left in doubt", async () => {
     const leader = await findLeader("ledger");
     const resume = cluster.keepDown("manager-0");
     onTestFinished(resume);
@@ -90,7 +90,7 @@ describe("consistent tables", { timeout: 180_000 }, () => {
     await redis.set("before", "kept");
     const resume = cluster.pause(...NODES.filter((node) => node !== leader).map((node) => `node-${node}`));
     onTestFinished(resume);
-    await expect(redis.set("alone", "1")).rejects.toThrow(REFUSAL);
+    await expect(redis.set("alone", "1")).rejects.toThrow(/^(ERR outcome unknown|TRYAGAIN|CLUSTERDOWN)/);
     await expect
       .poll(async () => (await cluster.status()).stdout, PATIENT)
       .toMatch(/^error: table ledger: 4 slots have no majority of voters/m);

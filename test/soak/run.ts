@@ -19,6 +19,7 @@ import { join } from "node:path";
 import { inspect } from "node:util";
 import { delay, SystemClock } from "../../node/base/clock.ts";
 import { Prng } from "../../node/base/prng.ts";
+import { outcomeUnknownText } from "../../node/calls/replies/refusals.ts";
 import { installS3Server } from "../support/backup/s3-server.ts";
 import { ListWriter } from "../support/clients/list-writers.ts";
 import { readVolumeVariable } from "../support/cloud/volume.ts";
@@ -92,9 +93,14 @@ function createRecorder(setup: Setup, sampler: Sampler): (untilMs: number) => Pr
 /**
  * Appends to new lists while `during` runs. Then checks the lists and deletes them, so that the data set does not grow.
  * The consistent table must lose no write. The asynchronous table may lack only writes that are in a lost-writes file.
+ * Unless the fault freezes the node of the consistent table's writer, that node must learn the outcome of each forwarded write.
  * @returns the number of acknowledged appends.
  */
-async function checkWrites(setup: Setup, load: Load, during: () => Promise<void>): Promise<number> {
+async function checkWrites(
+  setup: Setup,
+  load: Load,
+  { fault, during }: { readonly fault: string; readonly during: () => Promise<void> },
+): Promise<number> {
   const { cluster } = setup;
   const name = `appends-${Date.now()}`;
   const write = (table: string, node: number) =>
@@ -114,8 +120,11 @@ async function checkWrites(setup: Setup, load: Load, during: () => Promise<void>
       ledger: await ledger.faults(port),
       app: await app.faults(port, lost),
       default: [...load.wrongKeys],
+      unknown: [...ledger.errorReplies].filter(
+        (text) => fault !== "freeze node-1" && text.startsWith(outcomeUnknownText("")),
+      ),
     };
-    assert.deepEqual(problems, { ledger: [], app: [], default: [] });
+    assert.deepEqual(problems, { ledger: [], app: [], default: [], unknown: [] });
     assert.deepEqual(await readLists("standby"), await readLists("app"), "the standby differs from its source");
     for (const table of ["app", "ledger"]) for (const key of await listKeys(table)) await load.clientOf(table).del(key);
     return app.acknowledgedCount + ledger.acknowledgedCount;
@@ -145,14 +154,15 @@ async function soak(): Promise<void> {
   const roundCount = Math.ceil(durationMs / FAULT_PERIOD_MS);
   for (let round = 0; round < roundCount; round++) {
     const [name, inject] = faults.next().value;
-    const count = await checkWrites(setup, load, async () => {
+    const during = async () => {
       await recordUntil(((round + 0.5) * durationMs) / roundCount);
       note(name);
       await inject(setup);
       await awaitHealth(setup);
       note("recovered");
       await recordUntil(((round + 1) * durationMs) / roundCount);
-    });
+    };
+    const count = await checkWrites(setup, load, { fault: name, during });
     note(`checked ${count} acknowledged appends`);
   }
   checkProcesses(setup);
