@@ -6,14 +6,20 @@
  * - If a process waits 400 ms for a CPU core, the step prints that and tolerates the same effects as for a paused node.
  *   The check for errors is therefore weaker on a busy machine. Synchronous and consistent tables
  *   must still lose nothing.
+ * - A forwarded write that its leader could not confirm fails with the same text as that leader's own writes. The check for
+ *   unknown outcomes accepts that text.
  * - A simulated power cut drops only the unsynced bytes of the binlog. Other files are unaffected.
  * - `pika up` has no internal TLS. Fields that only Kubernetes reads are in the manifests, but have no effect.
  * - No seed triggers the balancing of leaders by load, which needs five minutes without a fault. The tests
  *   in test/operator/manager/leader-load cover that.
  */
 
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { present } from "../../node/base/assert.ts";
 import { delay, SystemClock } from "../../node/base/clock.ts";
+import { hasTransition } from "../../node/base/transitions.ts";
+import { GAP_MARK_NAME } from "../../node/binlog/receipts/gap-mark.ts";
 import { waitFor } from "../support/wait-for.ts";
 import { checkApproximateCounts, listInexactTables } from "./checks/approximate-counts.ts";
 import { Cache } from "./checks/cache.ts";
@@ -198,7 +204,14 @@ export class SwarmRun {
     await this.verdict.demand("service", () => load.listUnserved(startMs));
     await delay(clock, LEAD_MS);
     const { scene, onVictim } = await this.#setScene(step, { hit, damaged });
-    const facts: StepFacts = { step, setup, onVictim, isStarved: false };
+    const topology = await waitFor(() => cluster.manager.topology(), { timeoutMs: this.#options.patienceMs });
+    const facts: StepFacts = {
+      step,
+      setup,
+      onVictim,
+      isStarved: false,
+      hasReceipts: hasTransition(topology, "receipts"),
+    };
     const errand = step.errand && (await prepareErrand(scene));
     const hasCounters = step !== WARM_UP && !fault.emptiesTable;
     const impatient = hasCounters ? new ImpatientClients(scene) : undefined;
@@ -207,6 +220,7 @@ export class SwarmRun {
     if (applying) await this.#awaitPhase(step, applying);
     errand?.send();
     if (errand) await delay(clock, scene.dice.between(0, ERRAND_LEAD_MS));
+    const withGap = this.#listNodesWithGap();
     await fault.begin(scene);
     const arrivals = step.edit ? this.#listArrivals(scene.victim) : [];
     await this.#standby?.disturb(scene);
@@ -221,6 +235,9 @@ export class SwarmRun {
     await fault.end?.(scene);
     await this.#finishApply(step, await applying);
     await this.#settle();
+    // A gap hides a write's outcome if its node restarts, or if the snapshot follows the write, as when an edit moves replicas.
+    const hasReceiptGap =
+      withGap.some((node) => hit.includes(node)) || (step.edit !== undefined && this.#listNodesWithGap().length > 0);
     const inexact = await listInexactTables(cluster.setup);
     if (inexact.length > 0) this.verdict.print(`  blind writes in ${inexact.join(", ")}`);
     const { counters = [], operations = [] } = (await impatient?.finish()) ?? {};
@@ -245,6 +262,8 @@ export class SwarmRun {
       promises,
       hit,
       outages,
+      errand: errand?.operation,
+      hasReceiptGap,
       replicated,
       damaged,
       exits,
@@ -258,6 +277,12 @@ export class SwarmRun {
       this.verdict.print(
         `  the machine starved ${starved.map(({ name }) => name).join(", ")} from ${(starvedMs / 1000).toFixed(1)} s on`,
       );
+  }
+
+  /** Lists the nodes whose logs may lack a receipt of the last minute. */
+  #listNodesWithGap(): string[] {
+    const { cluster } = this;
+    return cluster.nodes.filter((node) => existsSync(join(cluster.disk(node).path, "binlog", GAP_MARK_NAME)));
   }
 
   /**

@@ -1,6 +1,7 @@
 /** Tests that each check accepts a correct history, and rejects the incorrect histories that it is meant to catch. */
 
 import { expect, test } from "vitest";
+import { outcomeUnknownText, REPLY_LOST, UNCONFIRMED_WRITE } from "../../../node/calls/replies/refusals.ts";
 import { CHECKS, compareRestored, findStaleCaches } from "./checks.ts";
 import type { Episode, SwarmOperation } from "./episode.ts";
 import { INTERRUPTED, type TablePromise, UNDISTURBED } from "./promises.ts";
@@ -47,6 +48,14 @@ const counted = (count: number): Change => ({
   counters: [{ table: "one", key: "c", count }],
 });
 
+const IN_DOUBT = failed("unknown", outcomeUnknownText("the link broke"));
+
+/** A forwarded write fails in second 5, in a table with receipts. The last write before it has succeeded in second 3. */
+const doubted = (fields: Partial<SwarmOperation> = {}): Change => ({
+  more: [{ ...IN_DOUBT, ...fields }],
+  promise: { ...INTERRUPTED, knowsOutcomes: true },
+});
+
 function findFailing({ more = [], after = [1, 2, 3, 4], promise, expires = false, ...rest }: Change): string[] {
   const operations = [...WRITES, ...more];
   const episode: Episode = {
@@ -56,6 +65,7 @@ function findFailing({ more = [], after = [1, 2, 3, 4], promise, expires = false
     hit: [],
     outages: [],
     extraErrors: [],
+    hasReceiptGap: false,
     saved: new Set(),
     exits: [],
     damaged: [],
@@ -168,6 +178,20 @@ const CASES: readonly (readonly [string, Change, keyof typeof CHECKS | "nothing"
     { more: [failed("refused", "OOM no room")], promise: INTERRUPTED, extraErrors: ["OOM"] },
     "nothing",
   ],
+  ["a surviving node does not know an outcome", doubted(), "unknown outcome"],
+  ["it does not know an errand's", { ...doubted(), more: [], errand: { ...IN_DOUBT, key: "e" } }, "unknown outcome"],
+  [
+    "it closes the connection of a pop",
+    doubted({ outcome: "broken", error: "closed", isPop: true }),
+    "unknown outcome",
+  ],
+  ["it gives up before a leader is due", doubted({ endedMs: START_MS + 10_400 }), "unknown outcome"],
+  ["no leader returns in time", doubted({ endedMs: START_MS + 10_600 }), "nothing"],
+  ["the victim does not know an outcome", { ...doubted(), hit: ["node-0"] }, "nothing"],
+  ["a table without receipts does not know one", { ...doubted(), promise: INTERRUPTED }, "nothing"],
+  ["a snapshot has replaced the receipts", { ...doubted(), hasReceiptGap: true }, "nothing"],
+  ["the client's own node loses its lease", doubted({ error: UNCONFIRMED_WRITE }), "nothing"],
+  ["a reply is too large for its receipt", doubted({ error: REPLY_LOST }), "nothing"],
   ["a process is killed by somebody else", { exits: [{ name: "node-1", how: "SIGKILL" }], hit: ["node-0"] }, "crash"],
   ["the victim fails when it starts", { exits: [{ name: "node-0", how: "exit code 1" }], hit: ["node-0"] }, "crash"],
   ["the victim is killed", { exits: [{ name: "node-0", how: "SIGKILL: it was killed" }], hit: ["node-0"] }, "nothing"],

@@ -3,6 +3,7 @@
  */
 
 import { present } from "../../../node/base/assert.ts";
+import { outcomeUnknownText, REPLY_LOST } from "../../../node/calls/replies/refusals.ts";
 import type { CachedRead, Contents, Episode, SwarmOperation } from "./episode.ts";
 import { findAnomalies } from "./history.ts";
 import type { TablePromise } from "./promises.ts";
@@ -13,7 +14,12 @@ import type { TablePromise } from "./promises.ts";
  */
 const UNSYNCED_MS = 10_000;
 /** The errors that docs/develop/errors.md lists for a slot that is unavailable. */
-const PASSING_ERRORS = ["ERR outcome unknown", "CLUSTERDOWN", "TRYAGAIN", "NOREPLICAS"];
+const PASSING_ERRORS = ["ERR outcome unknown", "CLUSTERDOWN", "TRYAGAIN", "NOREPLICAS", REPLY_LOST];
+/**
+ * No node gives up on a write sooner than this. A call waits at least 9 s for a leader, and a consistent slot's leader waits 8 s
+ * for a commit, which it counts in heartbeat rounds.
+ */
+const LEADER_WAIT_MS = 7500;
 
 function promiseOf({ promises }: Episode, table: string): TablePromise {
   return present(promises.get(table), `the promise of ${table}`);
@@ -126,6 +132,14 @@ function findWrongReplies({ operations }: Episode): string[] {
   return operations.filter(({ isWrong }) => isWrong).map(describe);
 }
 
+/** Whether the step hit the operation's node, or that node was down for a restart during the operation. */
+function isAtVictim({ hit, outages }: Episode, { node, sentMs, endedMs }: SwarmOperation): boolean {
+  const name = `node-${node}`;
+  return (
+    hit.includes(name) || outages.some((one) => one.node === name && endedMs >= one.sinceMs && sentMs <= one.untilMs)
+  );
+}
+
 /**
  * Checks the clients' errors. A table that the step does not disturb must see no error and no closed connection. Other tables may
  * see only documented errors.
@@ -134,17 +148,42 @@ function findErrors(episode: Episode): string[] {
   const allowed = [...PASSING_ERRORS, ...episode.extraErrors];
   const failed = episode.operations.filter(({ error, isWrong }) => error !== undefined && !isWrong);
   return failed.flatMap((operation) => {
-    const { table, node, outcome, error = "" } = operation;
-    const isInOutage = episode.outages.some(
-      (one) => one.node === `node-${node}` && operation.endedMs >= one.sinceMs && operation.sentMs <= one.untilMs,
-    );
-    const isExcused = isInOutage || episode.hit.includes(`node-${node}`) || operation.endedMs >= episode.starvedMs;
+    const { table, outcome, error = "" } = operation;
+    const isExcused = isAtVictim(episode, operation) || operation.endedMs >= episode.starvedMs;
     if (!promiseOf(episode, table).mayFail && !isExcused)
       return `table ${table} should see no error: ${describe(operation)}`;
     const cause = error.replace(/^EXECABORT Transaction discarded because of: /, "");
     const isKnown = outcome === "broken" || allowed.some((start) => cause.startsWith(start));
     return isKnown ? [] : `an error that this fault does not explain: ${describe(operation)}`;
   });
+}
+
+/**
+ * Checks that a surviving node finds out the outcome of each write that it has forwarded, and closes no connection of a pop.
+ * A leader's own texts for an unknown outcome are accepted, because the client's node may have been that leader.
+ */
+function findUnknownOutcomes(episode: Episode): string[] {
+  if (episode.hasReceiptGap) return [];
+  const operations = episode.operations.concat(episode.errand ?? []);
+  const isUnknown = ({ outcome, error = "", isPop }: SwarmOperation) =>
+    outcome === "broken" ? isPop === true : error.includes(outcomeUnknownText(""));
+  return operations
+    .filter((one) => isUnknown(one) && promiseOf(episode, one.table).knowsOutcomes && !isAtVictim(episode, one))
+    .filter((one) => one.endedMs - findLastServiceMs(operations, one) < LEADER_WAIT_MS)
+    .map((one) => `a surviving node should know the outcome: ${describe(one)}`);
+}
+
+/**
+ * Returns when the key's leader last served the node of `failed`, or else when that node got its first operation on the key.
+ * The wait for a leader may begin before `failed` was sent, because the calls of a connection share one deadline.
+ */
+function findLastServiceMs(operations: readonly SwarmOperation[], failed: SwarmOperation): number {
+  const own = operations.filter(({ key, node }) => key === failed.key && node === failed.node);
+  const served = own.findLast(
+    ({ kind, outcome, mayReadStale, endedMs }) =>
+      outcome === "done" && (kind === "write" || !mayReadStale) && endedMs <= failed.sentMs,
+  );
+  return served?.endedMs ?? own.reduce((firstMs, { sentMs }) => Math.min(firstMs, sentMs), failed.sentMs);
 }
 
 /** Finds processes whose exit the fault does not explain, for example after a failed assertion. */
@@ -176,6 +215,7 @@ export const CHECKS = {
   phantom: findPhantoms,
   "wrong reply": findWrongReplies,
   error: findErrors,
+  "unknown outcome": findUnknownOutcomes,
   crash: findCrashes,
   memory: findMemoryExcess,
   warming: findWarmingMismatches,

@@ -10,6 +10,8 @@ export interface SwarmOperation extends Operation {
   readonly mayReadStale: boolean;
   /** Whether the workload found the reply to be inconsistent. `error` then has the details. */
   readonly isWrong?: boolean;
+  /** Whether the operation includes a blocking pop. A node closes the connection of a pop whose outcome is unknown. */
+  readonly isPop?: boolean;
 }
 
 /** The numbers of each sequence, by its key. */
@@ -60,6 +62,10 @@ export interface Episode {
   /** The processes that the step killed, stopped, paused or cut off. Clients that are connected to them may see errors. */
   readonly hit: readonly string[];
   readonly outages: readonly Outage[];
+  /** The step's heavy write, if it has one. Only the check for unknown outcomes reads it. */
+  readonly errand?: SwarmOperation | undefined;
+  /** Whether a leader's log may have lacked recent receipts in this step, as after a snapshot. */
+  readonly hasReceiptGap: boolean;
   /** Prefixes of the additional error replies that this step's fault or edit may cause. */
   readonly extraErrors: readonly string[];
   /** The numbers that are known to have reached the followers. Losing one of them is always a violation. */

@@ -3,6 +3,7 @@
  */
 
 import { present } from "../../../node/base/assert.ts";
+import { SystemClock } from "../../../node/base/clock.ts";
 import type { RespClient } from "../../support/clients/resp-client.ts";
 import { logIn } from "../clients/connection-kinds.ts";
 import { ERRANDS } from "../clients/errands.ts";
@@ -16,6 +17,7 @@ import type { Loss, TablePromise } from "./promises.ts";
 /** The database number for errands. Neither the sequences nor the import in followed-redis.ts use it. */
 const DATABASE = 7;
 const WAIT_MS = 30_000;
+const clock = new SystemClock();
 
 export interface ErrandFacts extends Pick<SwarmOperation, "outcome" | "error"> {
   /** The result of `Errand.inspect`, such as `before` or `after`. */
@@ -38,6 +40,8 @@ export function findErrandProblems({ outcome, error, state, loss, mayFail }: Err
 export interface ErrandRun {
   /** Sends the command, and does not wait for its reply. */
   send(): void;
+  /** The command as an operation. Undefined until it has ended. */
+  readonly operation: SwarmOperation | undefined;
   /** Checks the errand's reply and data. Call it after the cluster has healed. */
   check(promise: TablePromise, facts: { readonly hit: readonly string[]; readonly isStarved: boolean }): Promise<void>;
 }
@@ -73,14 +77,19 @@ export async function prepareErrand({
   );
   if (!isPrepared) return undefined;
   const [sender, command] = [await connect(), errand.command(place)];
-  let result: Pick<ErrandFacts, "outcome" | "error"> | undefined;
+  let result: SwarmOperation | undefined;
   return {
+    get operation() {
+      return result;
+    },
     send() {
+      const write = { kind: "write", table: step.table, key: name, value: 0, mayReadStale: false } as const;
+      const sentMs = clock.monotonicMs();
       void sender
         .ask(...command)
         .then(() => ({ outcome: "done" as const }), explain)
         .then((ended) => {
-          result = ended;
+          result = { ...write, node: `${numberOf(node)}`, sentMs, endedMs: clock.monotonicMs(), ...ended };
           sender.close();
         });
     },

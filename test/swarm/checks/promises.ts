@@ -30,6 +30,8 @@ export interface TablePromise {
   readonly readsLast?: boolean;
   /** Whether that also holds for reads from followers. */
   readonly followerReadsLast?: boolean;
+  /** Whether a surviving node must find out the outcome of each write that it has forwarded. */
+  readonly knowsOutcomes?: boolean;
 }
 
 export interface Situation {
@@ -52,6 +54,7 @@ export function weakest(...promises: readonly TablePromise[]): TablePromise {
     mayExpire: promises.some(({ mayExpire }) => mayExpire),
     readsLast: promises.every(({ readsLast }) => readsLast),
     followerReadsLast: promises.every(({ followerReadsLast }) => followerReadsLast),
+    knowsOutcomes: promises.every(({ knowsOutcomes }) => knowsOutcomes),
   };
 }
 

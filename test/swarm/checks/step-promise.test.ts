@@ -3,7 +3,7 @@ import type { FaultName } from "../faults/faults.ts";
 import type { Edit, Spec } from "../plan/setup.ts";
 import { promiseInStep, type StepFacts } from "./step-promise.ts";
 
-interface Case extends Partial<Pick<StepFacts, "onVictim" | "isStarved">> {
+interface Case extends Partial<Pick<StepFacts, "onVictim" | "isStarved" | "hasReceipts">> {
   readonly fsync?: string;
   readonly mode?: string;
   readonly edit?: Edit;
@@ -25,7 +25,7 @@ function promised(
     role: "leader",
     seed: 0,
   } as const;
-  return promiseInStep("one", { step, setup, onVictim: ["one"], isStarved: false, ...facts });
+  return promiseInStep("one", { step, setup, onVictim: ["one"], isStarved: false, hasReceipts: true, ...facts });
 }
 
 const CONSISTENT = { consistency: "Consistent" };
@@ -63,6 +63,17 @@ test("a table that changes its mode has the weaker promise of the two", () => {
   expect(promised("kill", ASYNCHRONOUS, { edit })).toMatchObject({ loss: "saved", mustServe: true, readsLast: false });
   expect(promised("kill", {}, { edit })).toMatchObject({ loss: "none", readsLast: true, followerReadsLast: false });
   expect(promised("kill", CONSISTENT)).toMatchObject({ loss: "none", readsLast: true, followerReadsLast: true });
+});
+
+test("only a table with receipts must know the outcome of its forwarded writes", () => {
+  const knows = (...of: Parameters<typeof promised>) => promised(...of).knowsOutcomes;
+  expect([{}, CONSISTENT, ASYNCHRONOUS].map((table) => knows("kill", table))).toEqual([true, true, false]);
+  expect(knows("kill", {}, { isStarved: true, edit: { table: "one", path: "replicas", value: 3 } })).toBe(true);
+  expect(knows("kill", {}, { hasReceipts: false })).toBe(false);
+  expect(knows("kill", {}, { edit: { table: "one", path: "consistency", value: "Consistent" } })).toBe(false);
+  expect(knows("kill", {}, { edit: { table: "one", path: "users", value: [] } })).toBe(false);
+  for (const fault of ["accept-loss", "stop-all", "read-only-kill"] as const)
+    expect(knows(fault, CONSISTENT)).toBe(false);
 });
 
 test("a starved process excuses no loss that a pause would not", () => {

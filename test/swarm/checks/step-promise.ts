@@ -37,6 +37,8 @@ export interface StepFacts {
   readonly onVictim: readonly string[];
   /** Whether the overloaded test machine starved a process of CPU during the step. */
   readonly isStarved: boolean;
+  /** Whether the cluster's feature level had receipts when the step began. */
+  readonly hasReceipts: boolean;
 }
 
 function effectOf(edit: Edit | undefined): EditEffect | undefined {
@@ -54,7 +56,8 @@ export function listStepErrors({ fault, edit }: Step): string[] {
 /**
  * Returns the table's guarantees in the step. During an edit, only guarantees that both the old and the new settings give apply.
  */
-export function promiseInStep(table: string, { step, setup, onVictim, isStarved }: StepFacts): TablePromise {
+export function promiseInStep(table: string, facts: StepFacts): TablePromise {
+  const { step, setup, onVictim, isStarved } = facts;
   const { edit } = step;
   const isEdited = edit !== undefined && (edit.table ?? table) === table;
   const promises = [setup, applyEdit(setup, edit)].map((one) => {
@@ -64,13 +67,22 @@ export function promiseInStep(table: string, { step, setup, onVictim, isStarved 
       isOnVictim: isEdited || onVictim.includes(table),
       isTarget: step.table === table,
     };
+    const ofEdit = (isEdited && effectOf(edit)?.promise(situation)) || UNDISTURBED;
     const promise = weakest(
       FAULTS[step.fault].promise(situation),
-      (isEdited && effectOf(edit)?.promise(situation)) || UNDISTURBED,
+      ofEdit,
       isStarved ? { ...UNDISTURBED, loss: whenNodeFails({ ...situation, isOnVictim: true }).loss } : UNDISTURBED,
     );
     const readsLast = isDurable(situation.table) && promise.loss === "none";
-    return { ...promise, readsLast, followerReadsLast: readsLast && situation.table.isConsistent };
+    const knowsOutcomes = readsLast && !ofEdit.mayFail && keepsReceipts(table, facts);
+    return { ...promise, readsLast, followerReadsLast: readsLast && situation.table.isConsistent, knowsOutcomes };
   });
   return weakest(...promises);
+}
+
+/** Whether a synchronous or consistent table has receipts throughout the step. A change of its mode may interrupt them. */
+function keepsReceipts(table: string, { step, setup, hasReceipts }: StepFacts): boolean {
+  const { hidesOutcomes }: Fault = FAULTS[step.fault];
+  if (!hasReceipts || hidesOutcomes === "all" || (hidesOutcomes === "target" && step.table === table)) return false;
+  return tableSettings(setup, table).isConsistent === tableSettings(applyEdit(setup, step.edit), table).isConsistent;
 }

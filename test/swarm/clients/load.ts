@@ -5,6 +5,7 @@
 
 import { present } from "../../../node/base/assert.ts";
 import { delay, SystemClock } from "../../../node/base/clock.ts";
+import { REPLY_LOST } from "../../../node/calls/replies/refusals.ts";
 import { ReplyError, type RespClient, WrongReply } from "../../support/clients/resp-client.ts";
 import type { CachedRead, SwarmOperation } from "../checks/episode.ts";
 import { clientPortOf, nodeAtPort } from "../cluster/ports.ts";
@@ -218,6 +219,7 @@ export class Load {
         key: place.key,
         node: `${at}`,
         mayReadStale,
+        isPop: kind === "read" && WORKLOADS[place.workload].pops === true,
         value,
         sentMs,
         endedMs: clock.monotonicMs(),
@@ -269,7 +271,8 @@ export function explain(error: Error): Result {
   if (!(error instanceof ReplyError)) return { outcome: "broken", error: error.message };
   const port = /^MOVED \d+ .*:(\d+)$/.exec(error.message)?.[1];
   if (port !== undefined) return { outcome: "refused", movedTo: nodeAtPort(Number(port)) };
-  return { outcome: error.message.includes("outcome unknown") ? "unknown" : "refused", error: error.message };
+  const mayHaveRun = error.message.includes("outcome unknown") || error.message === REPLY_LOST;
+  return { outcome: mayHaveRun ? "unknown" : "refused", error: error.message };
 }
 
 function hasValidCache({ cached, connection }: Client): boolean {

@@ -29,6 +29,8 @@ export interface Workload {
   readonly isCacheable?: true;
   /** Whether each operation is one small request, so that a busy client can pipeline many. */
   readonly isLight?: true;
+  /** Whether `readLast` sends a blocking command that writes, such as BLMOVE. */
+  readonly pops?: true;
   /** Whether each write also publishes its number, on a channel with the same name as the key. */
   readonly publishes?: true;
   /** Whether the workload needs so much memory that a node with a memory limit may refuse its commands. */

@@ -120,6 +120,7 @@ const ACK_SCRIPT = "return redis.call('INCRBY', KEYS[2], redis.call('XACK', KEYS
  * skipped or delivered twice.
  */
 const group: Workload = {
+  pops: true,
   append: async (connection, { key }, value) => Number(await connection.ask("EVAL", GROUP_SCRIPT, 1, key, value)),
   async readLast(connection, { key }) {
     const reading = connection.ask("XREADGROUP", "GROUP", "g", "c", "COUNT", 5, "BLOCK", 50, "STREAMS", key, ">");
@@ -198,6 +199,7 @@ const halfClosed: Workload = {
  * followed by the queue.
  */
 const queue: Workload = {
+  pops: true,
   async append(connection, { key }, value) {
     const [waiting, done] = await transact(connection, ["RPUSH", key, value], ["LLEN", `${key}:done`]);
     return Number(waiting) + Number(done);

@@ -161,6 +161,8 @@ export const DISK_FAULTS = {
    * nodes, one after the other. The fault avoids EIO, which would leave a node unfit to lead for a minute.
    */
   "failing-disk": {
+    // A new leader that cannot log the first entry of its term cannot prove that a write is absent.
+    hidesOutcomes: "all",
     errors: ["OOM", "MISCONF"],
     promise: () => INTERRUPTED,
     async begin({ cluster, victim, others, dice, note, wait }) {
@@ -175,6 +177,8 @@ export const DISK_FAULTS = {
   },
   /** Fills one node's disk and then kills another node. The full disk must not prevent the failover. */
   "full-disk-and-kill": {
+    // The node with the full disk may become the leader, as in `failing-disk`.
+    hidesOutcomes: "all",
     errors: ["OOM", "MISCONF"],
     promise(situation) {
       const { isConsistent, replicas, minInSyncReplicas } = situation.table;
@@ -270,6 +274,7 @@ export const DISK_FAULTS = {
   },
   /** Stops the cluster with `pika down`, deletes a database file of one node, and starts the cluster again with `pika up`. */
   "stop-all-damaged": {
+    hidesOutcomes: "all",
     isPossible: canReplaceNode,
     errors: DAMAGE_ERRORS,
     promise: () => INTERRUPTED,

@@ -59,6 +59,11 @@ export interface Fault {
   readonly needs?: keyof Equipment;
   /** Prefixes of the error replies that the fault may cause, in addition to the usual errors for an unavailable slot. */
   readonly errors?: readonly string[];
+  /**
+   * Whether a forwarded write may end as `outcome unknown` even at a node that the fault does not hit.
+   * With `target`, that holds only for the step's table.
+   */
+  readonly hidesOutcomes?: "all" | "target";
   promise(situation: Situation): TablePromise;
   /**
    * Injects the fault. After this returns, the fault lasts for the step's `lengthMs`, and then until all tables with `mustServe`

@@ -233,6 +233,7 @@ export const PROCESS_FAULTS = {
   },
   /** Stops the cluster with `pika down`, and starts it again with `pika up` while the victim's machine stays off. */
   "stop-all": {
+    hidesOutcomes: "all",
     prefers: (table) => !table.isConsistent && hasSpareReplica(table),
     promise: ({ cluster, table, isOnVictim }) => {
       return {

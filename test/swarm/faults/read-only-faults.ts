@@ -40,6 +40,8 @@ async function lift(scene: Scene): Promise<void> {
 
 const COMMON = {
   errors: ["READONLY"],
+  // A node gives no tickets to the writes of a read-only table.
+  hidesOutcomes: "target",
   end: lift,
 } as const;
 

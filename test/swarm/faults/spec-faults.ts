@@ -57,6 +57,7 @@ export const SPEC_FAULTS = {
     emptiesTable: true,
     promise: onlyTarget,
     errors: ["ERR table"],
+    hidesOutcomes: "target",
     async begin(scene) {
       const { cluster, load, step } = scene;
       load.pause([step.table]);
