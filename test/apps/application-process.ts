@@ -7,6 +7,7 @@
  * 3. It prints `write ok` or `write failed: ERROR`, and waits for another line, which says that the leader is dead.
  * 4. It checks that a successful write took effect once. A failed write must have had no effect, and is repeated.
  * 5. It does the second half, checks the results of both, and exits with 0.
+ * It reports an error that it survives in a line that begins with `error event:` or `not yet:`.
  */
 
 import { type ChildProcess, spawn } from "node:child_process";
@@ -21,6 +22,7 @@ export class ApplicationProcess {
   #output = "";
   #isHalfDone = false;
   #writeOutcome: string | undefined;
+  #firstError: string | undefined;
   #exit: number | string | undefined;
 
   constructor(command: readonly string[], folder: string, variables: Readonly<Record<string, string>>) {
@@ -54,6 +56,11 @@ export class ApplicationProcess {
     return this.#writeOutcome;
   }
 
+  /** The first error that the application has reported and survived. */
+  get firstError(): string | undefined {
+    return this.#firstError;
+  }
+
   beginWrite(): void {
     this.#child.stdin?.write("write\n");
   }
@@ -81,6 +88,7 @@ export class ApplicationProcess {
     const output = this.#output + chunk;
     this.#isHalfDone ||= /^half done$/m.test(output);
     this.#writeOutcome ??= /^write (ok|failed: .*)\n/m.exec(output)?.[1];
+    this.#firstError ??= /^(?:error event|not yet): (.*)\n/m.exec(output)?.[1];
     this.#output = output.slice(-KEPT_OUTPUT_LENGTH);
   }
 }

@@ -1,6 +1,7 @@
 /**
  * Imitates a Kubernetes Service: a port on loopback that passes each new connection to the next node that accepts it.
  * It holds back the first request that contains `in-flight`, so that the runner chooses when a node receives that write.
+ * It also records what a failover shows to the application, because libraries hide many errors by retrying.
  */
 
 import { once } from "node:events";
@@ -8,6 +9,9 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { Transform } from "node:stream";
 
 const MARK = "in-flight";
+/** Matches the error replies that a failover can cause. Libraries provoke others, such as NOSCRIPT, in their ordinary work. */
+const FAILOVER_ERROR = /^-.*(outcome unknown|reply was lost|TRYAGAIN|CLUSTERDOWN|NOREPLICAS|LOADING).*/m;
+const QUIT = /^quit\r$/im;
 
 interface HeldWrite {
   /** The port of the node that will receive the write. */
@@ -18,6 +22,8 @@ interface HeldWrite {
 export class Balancer {
   /** The number of connections that each node has accepted, by the node's port. */
   readonly counts = new Map<number, number>();
+  /** The failover errors that nodes have sent, and the connections that they have closed without being asked to. */
+  readonly disturbances: { readonly port: number; readonly text: string }[] = [];
   readonly #ports: readonly number[];
   readonly #sockets = new Set<Socket>();
   readonly #portOf = new Map<Socket, number>();
@@ -69,12 +75,28 @@ export class Balancer {
       this.counts.set(port, (this.counts.get(port) ?? 0) + 1);
       if (client.destroyed) node.destroy();
       else this.#portOf.set(client, port);
+      this.#watch(client, node, port);
       client.pipe(this.#gate(port)).pipe(node).pipe(client);
       client.once("close", () => node.destroySoon());
       node.once("close", () => client.destroySoon());
       return;
     }
     client.destroy();
+  }
+
+  #watch(client: Socket, node: Socket, port: number): void {
+    let hasQuit = false;
+    client.on("data", (chunk: Buffer) => {
+      hasQuit ||= QUIT.test(chunk.toString("latin1"));
+    });
+    node.on("data", (chunk: Buffer) => {
+      const text = FAILOVER_ERROR.exec(chunk.toString("latin1"))?.[0];
+      if (text !== undefined) this.disturbances.push({ port, text });
+    });
+    const noteClose = () => {
+      if (!hasQuit && client.readable) this.disturbances.push({ port, text: "the node closed a connection" });
+    };
+    node.once("end", noteClose).once("error", noteClose);
   }
 
   #gate(port: number): Transform {

@@ -1,12 +1,15 @@
 /**
  * `make test-long PART=apps`: real clients and frameworks do their ordinary jobs against three nodes.
  * Halfway through, the table's leader is killed while each application has a write in flight.
+ * No surviving node may give an application an error, or close its connection. An application that the balancer connects
+ * therefore runs twice: with connections to all nodes, and then only to the surviving nodes, where it must see no error at all.
  * The applications of the Standalone table run in separate clusters, because that table has its own leader to kill.
  * Each client that reads in its zone also gets a separate cluster (zones.ts).
  *
  * `node test/apps/run.ts celery rq` runs only the named applications. The flags are:
  *   --redis        runs against a redis-server instead
  *   --consistent   makes the table consistent
+ *   --survivors    skips the runs with connections to the leader
  *   --install      only installs the applications
  *   --verbose      also prints the output of the applications that pass
  *   --first 1|2    shifts the node that gets an application's first connection; later ones go to the nodes in turn
@@ -35,6 +38,7 @@ const { values: options, positionals: names } = parseArgs({
   options: {
     redis: { type: "boolean", default: false },
     consistent: { type: "boolean", default: false },
+    survivors: { type: "boolean", default: false },
     install: { type: "boolean", default: false },
     verbose: { type: "boolean", default: false },
     first: { type: "string", default: "0" },
@@ -59,6 +63,7 @@ function choose(): readonly Application[] {
   const unknown = names.find((name) => !known.includes(name));
   if (unknown !== undefined) throw new Error(`no application ${unknown}; there are ${known.join(", ")}`);
   if (!/^[012]$/.test(options.first)) throw new Error("--first takes 0, 1 or 2");
+  if (options.redis && options.survivors) throw new Error("--survivors needs a cluster, so it excludes --redis");
   const chosen = APPLICATIONS.filter(({ name }) => names.length === 0 || names.includes(name));
   const unfit = chosen.filter(({ finds }) => options.redis && (finds === "sentinel" || finds === "zone"));
   for (const { name } of unfit) say(`NOT RUN ${name}: a single redis-server has neither Sentinel nor zones`);
@@ -84,8 +89,11 @@ function installAll(chosen: readonly Application[]): Application[] {
   return chosen.filter(({ name }) => !failed.has(name));
 }
 
-async function launch(application: Application, ports: readonly number[]): Promise<Run> {
-  const { name, language, main, database, finds, installProgram } = application;
+/** @param all the nodes' client ports, the leader's first. */
+async function launch(application: Application, all: readonly number[], avoidsLeader: boolean): Promise<Run> {
+  const name = avoidsLeader ? `${application.name} at the surviving nodes` : application.name;
+  const ports = avoidsLeader ? all.slice(1) : all;
+  const { language, main, database, finds, installProgram } = application;
   const first = (APPLICATIONS.indexOf(application) + Number(options.first)) % ports.length;
   const inTurn = [...ports.slice(first), ...ports.slice(0, first)];
   const balancer = new Balancer(inTurn);
@@ -107,9 +115,12 @@ async function finish({ name, application, balancer, child }: Run, ports: readon
   if (isBalanced && balancer.counts.size < Math.min(2, ports.length)) throw new Error("it has used only one node");
   const isForwarded = isBalanced && balancer.heldWrite?.port !== ports[0];
   const outcome = child.writeOutcome ?? "";
-  if (isForwarded && !application.storesNothing && !/^ok$|outcome unknown/.test(outcome)) {
-    throw new Error(`a forwarded write must succeed or have an unknown outcome, but it ${outcome}`);
-  }
+  const isAtSurvivors = isBalanced && !balancer.counts.has(ports[0] as number);
+  if ((isAtSurvivors || (isForwarded && !application.storesNothing)) && outcome !== "ok")
+    throw new Error(`a write at a surviving node must succeed, but it ${outcome}`);
+  const disturbance = balancer.disturbances.find(({ port }) => port !== ports[0]);
+  if (disturbance) throw new Error(`a surviving node has disturbed it: ${disturbance.text}`);
+  if (isAtSurvivors && child.firstError) throw new Error(`it has seen an error: ${child.firstError}`);
   const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
   const counts = ports.map((port) => balancer.counts.get(port) ?? 0).join(" + ");
   say(`ok ${name}: ${isBalanced ? `${counts} connections` : "by Sentinel"}, second half in ${seconds} s`);
@@ -142,11 +153,11 @@ async function strikeDuringWrites(going: readonly Run[], servers: Servers): Prom
   await servers.strike(balancers);
 }
 
-async function runAll(applications: readonly Application[], servers: Servers): Promise<void> {
+async function runAll(applications: readonly Application[], servers: Servers, avoidsLeader: boolean): Promise<void> {
   const ports = await servers.start();
   // The applications start one after another, so that a busy machine does not trigger a library's timeout.
   for (const application of applications) {
-    const run = await launch(application, ports);
+    const run = await launch(application, ports, avoidsLeader);
     runs.push(run);
     await run.child.awaitFirstHalf().catch((error) => {
       fail(run.name, error, run.child.output);
@@ -174,6 +185,18 @@ async function removeAll(servers: Servers): Promise<void> {
   await servers.remove();
 }
 
+/** Runs the applications that need the same setup together, each such group against new servers. */
+async function runInGroups(all: readonly Application[], avoidsLeader: boolean): Promise<void> {
+  for (const applications of Map.groupBy(all, (one) => JSON.stringify(setupOf(one))).values()) {
+    const setup = setupOf(applications[0] as Application);
+    const servers = options.redis ? new OneRedis(setup) : await ThreeNodes.create(setup);
+    const abort = () => void removeAll(servers).finally(() => process.exit(1));
+    for (const signal of SIGNALS) process.once(signal, abort);
+    await runAll(applications, servers, avoidsLeader).finally(() => removeAll(servers));
+    for (const signal of SIGNALS) process.off(signal, abort);
+  }
+}
+
 async function runInZones(application: Application): Promise<void> {
   const run = await ZoneRun.create();
   const abort = () => void run.remove().finally(() => process.exit(1));
@@ -193,15 +216,12 @@ async function runInZones(application: Application): Promise<void> {
 const installed = installAll(choose());
 if (!options.install) {
   const { zoned = [], others = [] } = Object.groupBy(installed, ({ finds }) => (finds === "zone" ? "zoned" : "others"));
-  for (const application of zoned) await runInZones(application);
-  for (const applications of Map.groupBy(others, (one) => JSON.stringify(setupOf(one))).values()) {
-    const setup = setupOf(applications[0] as Application);
-    const servers = options.redis ? new OneRedis(setup) : await ThreeNodes.create(setup);
-    const abort = () => void removeAll(servers).finally(() => process.exit(1));
-    for (const signal of SIGNALS) process.once(signal, abort);
-    await runAll(applications, servers).finally(() => removeAll(servers));
-    for (const signal of SIGNALS) process.off(signal, abort);
+  if (!options.survivors) {
+    for (const application of zoned) await runInZones(application);
+    await runInGroups(others, false);
   }
+  const balanced = others.filter(({ finds }) => finds !== "sentinel");
+  if (!options.redis) await runInGroups(balanced, true);
   say(`${passedCount} passed, ${failed.size} failed`);
 }
 process.exitCode = failed.size > 0 ? 1 : 0;
