@@ -25,10 +25,10 @@ const DOWNTIME_MS = 10_000;
 /** The pause of each writer after a write, which leaves CPU time for starting pods. */
 const REST_MS = 5;
 
-type Promised = Pick<Step, "isFailure" | "pauseLimitMs">;
+type Promised = Pick<Step, "pauseLimitMs">;
 const PLANNED: Promised = { pauseLimitMs: 1000 };
-const LOST_PROCESS: Promised = { isFailure: true, pauseLimitMs: 2000 };
-const LOST_MACHINE: Promised = { isFailure: true, pauseLimitMs: 7000 };
+const LOST_PROCESS: Promised = { pauseLimitMs: 2000 };
+const LOST_MACHINE: Promised = { pauseLimitMs: 7000 };
 
 class Demo {
   readonly steps: Step[] = [];

@@ -18,10 +18,9 @@ const kill = {
   check: { checked: 60, faults: ["2 lost", "1 doubled"] },
 };
 
-test("a failure excuses an unknown outcome and nothing else", () => {
-  expect(listBrokenPromises(kill)).toContain("kill: 2 × ERR outcome unknown, 1 × a/b");
-  expect(listBrokenPromises({ ...kill, isFailure: true })).toEqual([
-    "kill: 1 × a/b",
+test("every error reply breaks a promise, and so does a lost or doubled write", () => {
+  expect(listBrokenPromises(kill)).toEqual([
+    "kill: 2 × ERR outcome unknown, 1 × a/b",
     "kill: 2 lost",
     "kill: 1 doubled",
   ]);

@@ -9,8 +9,6 @@ export interface Step {
   readonly load?: LoadReport;
   /** The number of acknowledged writes that were read back after the step, and the faults found in them. */
   readonly check?: { readonly checked: number; readonly faults: readonly string[] };
-  /** Whether the step is an unplanned failure. Writes in flight may then get the error `ERR outcome unknown`. */
-  readonly isFailure?: boolean;
   /** The longest pause of writes that the step may cause. */
   readonly pauseLimitMs?: number;
 }
@@ -40,11 +38,9 @@ function formatErrors(errors: readonly (readonly [kind: string, count: number])[
  * Returns a line for each guarantee that the step broke: no error replies, no long pause, and no lost,
  * doubled or reordered write.
  */
-export function listBrokenPromises({ name, load, check, isFailure, pauseLimitMs = Infinity }: Step): string[] {
+export function listBrokenPromises({ name, load, check, pauseLimitMs = Infinity }: Step): string[] {
   const broken: string[] = [];
-  const errors = Object.entries(load?.errorReplies ?? {}).filter(
-    ([kind]) => !(isFailure && kind.startsWith("ERR outcome unknown")),
-  );
+  const errors = Object.entries(load?.errorReplies ?? {});
   if (errors.length > 0) broken.push(formatErrors(errors));
   if (load && load.longestWaitMs > pauseLimitMs) {
     broken.push(`a write waited longer than ${pauseLimitMs} ms: ${load.longestWait}`);
