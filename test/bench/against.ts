@@ -6,8 +6,10 @@
  *   node test/bench/against.ts CHECKOUT [rounds] [command …]
  *
  *   --local         skips the forwarded loads
+ *   --forwarded     skips the local loads
  *   --pipeline 16   runs only this pipeline depth, instead of 16 and 1
- *   --synchronous   gives this checkout a synchronous table, instead of an asynchronous one
+ *   --synchronous   gives both clusters a synchronous table, instead of an asynchronous one
+ *   --replicas 2    makes the second node a follower, so that the CPU includes replication
  *   --length 3      sends three times as many requests
  */
 
@@ -23,6 +25,8 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     local: { type: "boolean", default: false },
+    forwarded: { type: "boolean", default: false },
+    replicas: { type: "string", default: "1" },
     synchronous: { type: "boolean", default: false },
     pipeline: { type: "string", multiple: true, default: ["16", "1"] },
     length: { type: "string", default: "1" },
@@ -31,7 +35,11 @@ const { values, positionals } = parseArgs({
 const [other = ROOT, rounds = "5", ...named] = positionals;
 const XADD = ["xadd", "stream", "maxlen", "~", "100000", "*", "field", "x".repeat(100)];
 const commands = named.length > 0 ? named : ["set", "get"];
-const LOADS = (values.local ? (["leader"] as const) : (["leader", "other"] as const)).flatMap((at) =>
+const replicaCount = Number(values.replicas);
+if (values.local && values.forwarded) throw new Error("--local and --forwarded exclude each other");
+if (replicaCount !== 1 && replicaCount !== 2) throw new Error("--replicas takes 1 or 2");
+const TARGETS = (["leader", "other"] as const).filter((at) => !(at === "leader" ? values.forwarded : values.local));
+const LOADS = TARGETS.flatMap((at) =>
   commands.flatMap((command) => values.pipeline.map(Number).map((pipeline) => ({ at, command, pipeline }))),
 );
 
@@ -39,14 +47,18 @@ function pin(pid: number, cores: string): void {
   execFileSync("taskset", ["--all-tasks", "--pid", "--cpu-list", cores, `${pid}`]);
 }
 
-/** Runs one load, and returns the CPU seconds per million requests of the nodes that handle it. */
+/**
+ * Runs one load, and returns the CPU seconds per million requests. If only the leader handles the load, that is the leader's CPU.
+ * Otherwise it is the CPU of both nodes and the manager.
+ */
 async function sample(cluster: BenchCluster, load: (typeof LOADS)[number], share: number): Promise<number> {
   const roles = await cluster.roles();
   const { port } = roles[load.at];
-  const nodes = load.at === "leader" ? [roles.leader] : cluster.nodes;
+  const isAlone = load.at === "leader" && replicaCount === 1;
+  const pids = isAlone ? [roles.leader.pid] : [...cluster.nodes.map(({ pid }) => pid), cluster.managerPid];
   const { command, pipeline } = load;
   const requests = share * (pipeline === 1 ? 100_000 : 800_000);
-  const cpu = () => nodes.reduce((sum, { pid }) => sum + cpuSecondsOf(pid), 0);
+  const cpu = () => pids.reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
   const before = cpu();
   await runRedisBenchmark({
     port,
@@ -65,8 +77,7 @@ async function sample(cluster: BenchCluster, load: (typeof LOADS)[number], share
 const results = LOADS.map((): { theirs: number; ours: number }[] => []);
 for (let round = 0; round < Number(rounds); round++) {
   const clusters = [resolve(other), ROOT].map(
-    (root) =>
-      new BenchCluster({ nodeCount: 2, slotCount: 1, replicaCount: 1, root, isSynchronous: values.synchronous }),
+    (root) => new BenchCluster({ nodeCount: 2, slotCount: 1, replicaCount, root, isSynchronous: values.synchronous }),
   );
   try {
     pin(process.pid, "0,1");
