@@ -49,13 +49,7 @@ import {
 } from "./local-record.ts";
 import type { Segment, SlotLog, SlotPosition } from "./log-index.ts";
 import { PreparedCommands } from "./prepared-commands.ts";
-import {
-  FLAG_RECEIPT,
-  hasReceipt,
-  readTicket,
-  receiptSizeBytes,
-  writeReceipt,
-} from "./receipts/receipt.ts";
+import { FLAG_RECEIPT, hasReceipt, readTicket, receiptSizeBytes, writeReceipt } from "./receipts/receipt.ts";
 import type { ReceiptIndex } from "./receipts/receipt-index.ts";
 import { frameRecord, type LogIdentity, RECORD_HEADER_BYTES } from "./segment.ts";
 import { SegmentFile, type SegmentFileDeps } from "./segment-file.ts";

@@ -403,11 +403,11 @@ export class BlockedCalls {
   }
 
   #serveWaiter(waiter: Waiter, watched: WatchedKey, retry: Retry): Outcome {
-    const { executor } = watched;
     const { call } = waiter.blocked;
-    // A retry is normally narrowed to the one key that changed, and so to one slot.
-    // Only a command such as BLMOVE keeps its original arguments, and may still span slots.
-    const isAcross = call.isAcross && retry.argv === call.argv;
+    // A retry is normally narrowed to the one key that changed, and so to one slot. A command such as BLMOVE keeps its original
+    // arguments, and may still span slots. A receipt belongs in the slot to which the call was sent, where its forwarder will ask.
+    const isAcross = call.isAcross && (retry.argv === call.argv || call.ticket !== undefined);
+    const { executor } = isAcross ? waiter.blocked : watched;
     let outcome = "block" as Outcome;
     const bytes = render(this.#executors.memory, call.protocol, (reply) => {
       reply.isRedis74 = call.table.isRedis74;

@@ -181,6 +181,15 @@ export class BlockingCall extends OpenCall {
     return lane.popSender;
   }
 
+  renewTicket(): void {
+    const { call, ticket } = this;
+    const blocking = this.#blocking;
+    if (!call.isWrite || !call.table.hasReceipts || blocking.isRecalled || blocking.released !== undefined) return;
+    if (ticket !== undefined && ticket.term >= (this.lane.world.routes.termOf(call.table.id, call.slot) ?? 0)) return;
+    blocking.isRecalled = true;
+    this.recall?.();
+  }
+
   onSentAsPop(decline: () => void): void {
     this.#blocking.decline = decline;
   }
@@ -272,7 +281,8 @@ export class BlockingCall extends OpenCall {
   }
 
   protected override checkDeadline(): boolean {
-    if (this.isBlocked && this.lane.world.clock.monotonicMs() < this.#blocking.endMs) return false;
+    const { released, endMs } = this.#blocking;
+    if (this.isBlocked && released === undefined && this.lane.world.clock.monotonicMs() < endMs) return false;
     return super.checkDeadline();
   }
 

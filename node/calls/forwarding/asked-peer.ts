@@ -78,6 +78,7 @@ export class AskedPeer {
    */
   askUnexecuted(nowMs: number): void {
     if (++this.#roundCount % UNEXECUTED_ROUNDS !== 0 || this.#unexecutedAskMs !== undefined) return;
+    for (const asked of this.#alone.values()) asked.renewTicket?.();
     if (!this.#alone.values().some(({ ticket }) => ticket !== undefined)) return;
     this.#unexecutedAskMs = nowMs;
     this.link.send("unexecutedAsk", 0, {});

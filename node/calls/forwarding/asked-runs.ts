@@ -41,6 +41,11 @@ export interface AskedCall {
    */
   onOffer?(answer: (isWaiting: boolean) => void): void;
   /**
+   * Withdraws a waiting pop and sends it again, if its table has got receipts or a later term since it was sent.
+   * The next leader could not report its outcome otherwise.
+   */
+  renewTicket?(): void;
+  /**
    * The peer did not execute the call.
    * @param hasBlocked the call is a pop that had blocked at the peer.
    */

@@ -7,10 +7,10 @@
  * 2. `absent` is believed only if the leader's index has been complete since before the write can have run.
  */
 
-import { assert } from "../../base/assert.ts";
+import { codeOf } from "../../base/errors.ts";
 import type { TicketFate } from "../../meta/ticket.ts";
 import { isErrorReply } from "../../resp/reply-scan.ts";
-import { decodeBy, MAX_ASKED_TICKETS, RECEIPT_ANSWER } from "../../wire/forwarding/receipts.ts";
+import { decodeBy, MAX_ASKED_TICKETS, RECEIPT_ANSWER, type ReceiptAnswer } from "../../wire/forwarding/receipts.ts";
 import type { Routes } from "../routes.ts";
 import type { CallTarget, TaskCall } from "../slot-call.ts";
 import type { ReceiptCalls } from "./receipt-calls.ts";
@@ -113,8 +113,9 @@ export class Doubts {
 
   /** Returns whether the answer has ended a doubt. */
   #takeAnswer(ofSlot: SlotDoubts, asked: readonly Doubt[], bytes: Buffer): boolean {
-    const { completeMs, fates } = decodeBy(RECEIPT_ANSWER, bytes);
-    assert(fates.length === asked.length, "a leader answers for each ticket that it was asked about");
+    const answer = decodeAnswer(bytes);
+    if (answer?.fates.length !== asked.length) return false;
+    const { completeMs, fates } = answer;
     const nowMs = this.#deps.nowMs();
     for (const [i, doubt] of asked.entries()) {
       const fate = fates[i] as TicketFate;
@@ -133,5 +134,15 @@ export class Doubts {
 
   #leadershipOf({ table, slot }: CallTarget): string {
     return this.#deps.routes.table?.leadershipOf(table.id, slot) ?? "";
+  }
+}
+
+/** Returns undefined for bytes that no correct peer sends. The writes then stay in doubt. */
+function decodeAnswer(bytes: Buffer): ReceiptAnswer | undefined {
+  try {
+    return decodeBy(RECEIPT_ANSWER, bytes);
+  } catch (error) {
+    if (codeOf(error) !== "PeerProtocolError") throw error;
+    return undefined;
   }
 }

@@ -21,6 +21,7 @@ import { type CallTarget, type RunningTask, type TaskCall, taskCall } from "../s
 export const RECEIPTS = "RECEIPTS";
 const NO_ANSWER = Buffer.alloc(0);
 const UNKNOWN: TicketFate = { kind: "unknown" };
+const LATER: TicketFate = { kind: "later" };
 
 export interface ReceiptCallsDeps {
   readonly routes: Routes;
@@ -57,9 +58,9 @@ export class ReceiptCalls {
     const executor = this.#findLeader(target, question);
     if (executor === undefined) return NO_ANSWER;
     const { table, slot } = target;
-    const stop = executor.leadership?.findWriteStop?.(slot, false);
+    const findStop = () => executor.leadership?.findWriteStop?.(slot, table.isTogether);
     // A stalled leader confirms nothing, and the writes have waited for long enough.
-    if (stop === "stalled" || !(table.isSynchronous || table.isConsistent))
+    if (findStop() === "stalled" || !(table.isSynchronous || table.isConsistent))
       return encodeBy(RECEIPT_ANSWER, { kind: "answer", completeMs: 0, fates: question.tickets.map(() => UNKNOWN) });
     const { interruptionCount, leadership } = executor;
     if (leadership === undefined) return NO_ANSWER;
@@ -69,12 +70,16 @@ export class ReceiptCalls {
       const fate = found.fates[i] as TicketFate;
       // After a leap of the term, as when a user has accepted data loss, the log may lack even acknowledged writes.
       if (executor.log.leadTerm - term >= MIN_TERM_LEAP) return UNKNOWN;
-      // Success would promise as many copies as `minInSyncReplicas` asks for.
-      if (fate.kind === "executed" && stop === "fewFollowers") return { kind: "later" };
       return fate.kind === "absent" && this.#mayReturn(executor, term) ? UNKNOWN : fate;
     });
     if ((await turn.ended(dependencyOf({ table, slot, isWrite: false }))) !== undefined) return NO_ANSWER;
-    return encodeBy(RECEIPT_ANSWER, { kind: "answer", completeMs: Math.floor(found.completeMs), fates });
+    // Success would promise as many copies as `minInSyncReplicas` asks for. A follower may have been dropped during the wait.
+    const isShort = (routes.topology.tables.get(table.id)?.minInSyncReplicas ?? 0) > 0 && findStop() !== undefined;
+    return encodeBy(RECEIPT_ANSWER, {
+      kind: "answer",
+      completeMs: Math.floor(found.completeMs),
+      fates: fates.map((fate) => (isShort && fate.kind === "executed" ? LATER : fate)),
+    });
   }
 
   #findLeader({ table, slot }: CallTarget, { term }: ReceiptQuestion): SlotExecutor | undefined {

@@ -1,7 +1,7 @@
 /**
  * Decides at the end of a turn which queue each reply must wait in. No reply waits in two.
  * - In a synchronous or consistent table, a reply waits in its group's queue until everything executed so far is committed.
- *   The lease is a condition of that queue (replication/core/reply-queue.ts).
+ *   The lease is a condition of that queue (replication/uncommitted-replies.ts).
  * - A reply that needs no commit waits only for the node's lease (held-replies.ts). That is any reply in an asynchronous table,
  *   and an independent read in a synchronous one.
  */
@@ -16,7 +16,10 @@ import { type Dependency, isIndependent, isOfWrite, NO_DEPENDENCY, readDependenc
 import type { HeldReplies } from "./held-replies.ts";
 import { UNCOMMITTED_READ, UNCOMMITTED_WRITE, UNREPLICATED_WRITE } from "./refusals.ts";
 
-/** What a reply waits for, if anything. `lost` means that this node is no longer the elected leader. */
+/**
+ * What a reply waits for, if anything. `lost` means that this node is no longer the elected leader.
+ * Only replies that wait for the same leadership may be held as one. With `lease`, each reply's slot needs its own check.
+ */
 type Blocker = Leadership | "lease" | "lost" | undefined;
 
 const WRITE_ERRORS: Record<Verdict, string | undefined> = {
@@ -52,26 +55,31 @@ export class ReplyGate implements TurnGate {
     const { table, slot } = readDependency(dependency);
     const executor = this.#executors.find(table, slot);
     const isConsistent = executor === undefined ? this.#tables.get(table)?.isConsistent : executor.isConsistent;
-    const lacksLease = !isConsistent && !this.#isLeased;
-    if (lacksLease && (executor?.leadership === undefined || isIndependent(dependency))) return "lease";
+    if (!isConsistent && !this.#isLeased) return "lease";
     // LED_SLOTS marks a command that ran on all slots that this node leads.
     // Its reply need not wait, because the call to each slot has already waited for that slot's commit.
     if (slot === LED_SLOTS) return undefined;
     const leadership = executor?.leadership;
     if (leadership === undefined) return isConsistent ? "lost" : undefined;
-    return !lacksLease && leadership.isSettled(this.#nowMs) ? undefined : leadership;
+    return leadership.isSettled(this.#nowMs) ? undefined : leadership;
   }
 
   hold(dependency: Dependency, settle: Settle): void {
     const blocker = this.findBlocker(dependency);
     if (blocker === undefined) settle(undefined);
     else if (blocker === "lost") settle(errorOf(dependency, "lost"));
-    else if (blocker === "lease") this.#held.holdForLease(dependency, settle);
-    else if (this.#isLeased) blocker.hold((verdict) => settle(errorOf(dependency, verdict)));
+    else if (blocker === "lease") this.#holdWithoutLease(dependency, settle);
+    else blocker.hold((verdict) => settle(errorOf(dependency, verdict)));
+  }
+
+  #holdWithoutLease(dependency: Dependency, settle: Settle): void {
+    const { table, slot } = readDependency(dependency);
+    const leadership = this.#executors.find(table, slot)?.leadership;
+    if (leadership === undefined || isIndependent(dependency)) this.#held.holdForLease(dependency, settle);
     else {
       // Another node may have led the slot while the lease was gone, even if this one leads it again.
       const wasTakenOver = this.#held.watchTakeovers(dependency);
-      blocker.hold((verdict) => settle(errorOf(dependency, wasTakenOver() ? "lost" : verdict)));
+      leadership.hold((verdict) => settle(errorOf(dependency, wasTakenOver() ? "lost" : verdict)));
     }
   }
 

@@ -19,8 +19,8 @@ import type { Leadership, SettleHeld } from "../../shard/replica/leaderships.ts"
 import type { ReplicaLog } from "../../shard/replica/replica-log.ts";
 import { type CommitQueue, MAX_UNCOMMITTED_BYTES } from "../core/commit-queue.ts";
 import type { WantedReplica } from "../core/replica-roles.ts";
-import { ReplyQueue } from "../core/reply-queue.ts";
 import type { Follower } from "../streams/leader.ts";
+import { UncommittedReplies } from "../uncommitted-replies.ts";
 import type { Electorate, Voter } from "./core/electorate.ts";
 import type { GroupWorld } from "./group-world.ts";
 import type { Grant } from "./stream-grants.ts";
@@ -51,7 +51,7 @@ export class LedGroup implements Leadership {
    */
   isEstablished = false;
   readonly #world: GroupWorld;
-  readonly #replies: ReplyQueue;
+  readonly #replies: UncommittedReplies;
   readonly #firstSlot: number;
   readonly #onOver: LedTerm["onOver"];
   readonly #countedBytes: number[];
@@ -77,7 +77,7 @@ export class LedGroup implements Leadership {
       "a leader has every slot of its group",
     );
     this.#world = world;
-    this.#replies = new ReplyQueue({
+    this.#replies = new UncommittedReplies({
       owner: this,
       unsettled: world.host.leaderships.unsettled,
       clock: world.clock,

@@ -40,7 +40,7 @@ export class OwedAcknowledgements {
       const { blockingEntry } = group;
       if (blockingEntry !== undefined) debtors.set(group, this.#updateDebts(group, blockingEntry, silent));
     }
-    const owing = new Set(debtors.values().flatMap((followers) => followers));
+    const owing = new Set([...debtors.values()].flat());
     for (const followers of this.#debtors.values())
       for (const follower of followers) if (!owing.has(follower)) follower.debt = undefined;
     for (const node of this.#silent) if (!silent.has(node)) this.blocked.forget(node);

@@ -19,7 +19,7 @@ import { RENEW_MS } from "../../meta/lease-rules.ts";
 import type { Leadership, SettleHeld, WriteStop } from "../../shard/replica/leaderships.ts";
 import type { ReplicaHost } from "../../shard/replica/replica-host.ts";
 import { type CommitQueue, MAX_UNCOMMITTED_BYTES } from "../core/commit-queue.ts";
-import { ReplyQueue } from "../core/reply-queue.ts";
+import { UncommittedReplies } from "../uncommitted-replies.ts";
 import type { SyncSlot } from "./sync-slot.ts";
 
 export interface SyncGroupDeps {
@@ -43,7 +43,7 @@ export class SyncGroup implements Leadership {
   /** Whether a marked follower has failed, and its drop is due. New writes then wait, so that their outcome is never in doubt. */
   hasFailedFollower = false;
   readonly #deps: SyncGroupDeps;
-  readonly #replies: ReplyQueue<SyncSlot>;
+  readonly #replies: UncommittedReplies<SyncSlot>;
   readonly #queue: CommitQueue<SyncSlot>;
   readonly #withFewFollowers = new Set<SyncSlot>();
   readonly #withoutMembers = new Set<SyncSlot>();
@@ -56,7 +56,7 @@ export class SyncGroup implements Leadership {
   constructor(table: TableId, deps: SyncGroupDeps) {
     this.table = table;
     this.#deps = deps;
-    this.#replies = new ReplyQueue({
+    this.#replies = new UncommittedReplies({
       owner: this,
       unsettled: deps.host.leaderships.unsettled,
       clock: deps.clock,

@@ -96,6 +96,8 @@ export class SteppedRun extends SlotRun {
   };
   /** The slots that the run has accessed, each with its `interruptionCount` at the first access. */
   readonly #slots = new Map<RunSlot, number>();
+  /** Those of `#slots` whose data the command has asked for. */
+  readonly #usedSlots = new Set<RunSlot>();
   readonly #commands: SteppedCommand[] = [];
   readonly #prefetcher = new Prefetcher(this.host.data, "command");
   readonly #writes: PreparedWrite[] = [];
@@ -240,7 +242,11 @@ export class SteppedRun extends SlotRun {
     const home = this.#enter(host.log.slot);
     let slots = oneSlot(home.data);
     if (layout !== undefined) {
-      const dataOf = (slot: number) => this.#enter(slot).data;
+      const dataOf = (number: number) => {
+        const slot = this.#enter(number);
+        this.#usedSlots.add(slot);
+        return slot.data;
+      };
       slots = { home: host.log.slot, slotOf: (buf, start, end) => slotOf(buf, start, end, layout), dataOf };
       // Add all of the table's locally served slots to the run before choosing its timestamp.
       // The command may touch any of them, and the timestamp must not be earlier than the time of a slot that it touches.
@@ -366,8 +372,8 @@ export class SteppedRun extends SlotRun {
   /** Returns the slots that need an entry beside a receipt, whether they have changed or not. */
   #listRing(): Set<RunSlot> {
     const { host, node } = this;
-    const isNeeded = (slot: RunSlot) => slot.log === host.log || mustJoinRing(slot, node.leaderships.isTimeDue(slot));
-    return new Set(this.#slots.keys().filter(isNeeded));
+    const read = this.#usedSlots.values().filter((slot) => mustJoinRing(slot, node.leaderships.isTimeDue(slot)));
+    return new Set([this.#enter(host.log.slot), ...read]);
   }
 
   #append(members: readonly { readonly log: RunSlot["log"]; readonly commands: readonly PreparedWrite[] }[]): void {

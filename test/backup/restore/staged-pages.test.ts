@@ -26,7 +26,10 @@ test("a restore is correct if its base copy or its time falls in the middle of a
   ]);
   const before = await readTable(source.client);
   const { command, argv } = callOf(["RENAME", "next", "live"]);
-  const run = new TestRun({ beginLong: () => from.shard.beginLong(command, argv, { reach: REACH }), refusal: undefined }, argv);
+  const run = new TestRun(
+    { beginLong: () => from.shard.beginLong(command, argv, { reach: REACH }), refusal: undefined },
+    argv,
+  );
   const logPiece = async () => {
     for (const { index } = to.shard.log; to.shard.log.index === index;) expect(await run.step()).toMatch(/more|miss/);
     source.node.plane.executors.endTurn();

@@ -24,8 +24,19 @@ test("a node without slots retains only the current segment", () => {
   expect(decideRetention(segments, [], wide)).toEqual({
     keepFrom: segments[3],
     neededFrom: segments[3],
+    losesReceipts: false,
     flushFirst: [],
   });
+});
+
+test("segments with receipts are retained up to receiptBytes, and the decision says when one is lost", () => {
+  const slot = { log: slotWith(0, 0, 1, 2, 3), durableIndex: 4, followersNeedFrom: NONE, copiesNeedFrom: NONE };
+  const decide = (receiptsNeedFrom: number, receiptBytes: number) =>
+    decideRetention(segments, [{ ...slot, receiptsNeedFrom }], { ...wide, receiptBytes });
+  expect(decide(NONE, 1e9)).toMatchObject({ keepFrom: segments[3], losesReceipts: false });
+  expect(decide(2, 1e9)).toMatchObject({ keepFrom: segments[1], losesReceipts: false });
+  expect(decide(2, 2500)).toMatchObject({ keepFrom: segments[2], losesReceipts: true });
+  expect(decide(3, 2500)).toMatchObject({ keepFrom: segments[2], losesReceipts: false });
 });
 
 test("a segment is retained until its entries are durable in the database", () => {

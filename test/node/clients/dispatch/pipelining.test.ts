@@ -12,6 +12,7 @@ import { MovingSlots, SLOT_KEYS } from "../../../support/nodes/moving-slots.ts";
 import { openHarness, openNodes } from "../../../support/nodes/open-nodes.ts";
 import { countRoundTrips } from "../../../support/nodes/round-trips.ts";
 import { type Harness, sha256 } from "../../../support/nodes/server-harness.ts";
+import { SyncNodes } from "../../../support/nodes/sync-nodes.ts";
 import { budget } from "../../../support/random-budget.ts";
 import { waitFor } from "../../../support/wait-for.ts";
 
@@ -96,12 +97,9 @@ describe("50 pipelined items take at most 10 round trips", () => {
     expect(invalidated().toSorted()).toEqual(keys.toSorted());
   });
 
-  test.each([
-    ["a consistent table", { isConsistent: true }],
-    ["a table with minInSyncReplicas", { table: { minInSyncReplicas: 1 } }],
-  ])("transactions over several slots of %s", async (_name, options) => {
-    const nodes = await openNodes(options);
-    const leader = "isConsistent" in options ? await nodes.elected() : nodes.node(0);
+  test.each(["consistent", "synchronous"])("transactions over several slots of a %s table", async (mode) => {
+    const nodes = mode === "consistent" ? await openNodes({ isConsistent: true }) : (await SyncNodes.open()).nodes;
+    const leader = mode === "consistent" ? await nodes.elected() : nodes.node(0);
     const client = nodes.client(nodes.node(2) === leader ? 1 : 2);
     const commands = range(50).flatMap(() => ["MULTI", "INCR a", "INCR b", "EXEC"]);
     const { result, tripCount } = await countRoundTrips(() => client.askAll(commands));

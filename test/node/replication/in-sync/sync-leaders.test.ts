@@ -1,8 +1,9 @@
 /** Tests what waits for the confirmation of a synchronous table's writes, as clients see it. */
 
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { Argv } from "../../../../node/base/argv.ts";
 import { present } from "../../../../node/base/assert.ts";
+import { HeldReplies } from "../../../../node/calls/replies/held-replies.ts";
 import {
   NO_REPLICAS,
   UNCOMMITTED_READ,
@@ -591,6 +592,23 @@ it("a table that opens as synchronous takes no write before its leaders have app
   expect(client.received).toBe("");
   roles.start();
   await cluster.finish(client.expect(":1\r\n"));
+});
+
+it("a reply that has waited for the lease fails if its own slot was taken over, although its group still serves", async () => {
+  const cluster = await SyncNodes.open({ table: SPREAD });
+  const { lease } = cluster.leader.plane.replicas;
+  const client = cluster.client();
+  await client.call("PING");
+  vi.spyOn(HeldReplies.prototype, "endTurn").mockImplementationOnce(function (this: HeldReplies) {
+    lease.set(Number.NEGATIVE_INFINITY);
+    return this.endTurn();
+  });
+  const replies = client.pipeline("DEL b", "DEL c");
+  await cluster.settle();
+  const { routes } = cluster.leader.calls;
+  vi.spyOn(routes, "takeoverEpoch").mockImplementation((_, slot) => (slot === 1 ? routes.epoch + 1 : 0));
+  lease.set(Number.POSITIVE_INFINITY);
+  expect(await cluster.finish(replies)).toEqual([0, { error: expect.stringContaining("ERR outcome unknown") }]);
 });
 
 describe("with minInSyncReplicas", () => {

@@ -7,13 +7,13 @@
  * 3. Waiting is counted in heartbeat rounds and not by the clock, so that a stall of this node is not blamed on other nodes.
  */
 
-import type { Clock } from "../../base/clock.ts";
-import type { DurationHistogram } from "../../base/durations.ts";
-import { RENEW_MS } from "../../meta/lease-rules.ts";
-import type { Leadership, SettleHeld, Verdict } from "../../shard/replica/leaderships.ts";
-import { CommitQueue, type JudgeTurn } from "./commit-queue.ts";
+import type { Clock } from "../base/clock.ts";
+import type { DurationHistogram } from "../base/durations.ts";
+import { RENEW_MS } from "../meta/lease-rules.ts";
+import type { Leadership, SettleHeld, Verdict } from "../shard/replica/leaderships.ts";
+import { CommitQueue, type JudgeTurn } from "./core/commit-queue.ts";
 
-export interface ReplyQueueDeps<Slot> {
+export interface UncommittedRepliesDeps<Slot> {
   readonly owner: Leadership;
   readonly unsettled: Set<Leadership>;
   readonly clock: Clock;
@@ -26,16 +26,16 @@ export interface ReplyQueueDeps<Slot> {
   readonly isLeased: () => boolean;
 }
 
-export class ReplyQueue<Slot = number> {
+export class UncommittedReplies<Slot = number> {
   readonly turns = new CommitQueue<Slot>();
   /** Set when nothing was committed for too long. Replies then fail instead of waiting, until the owner clears it. */
   isStalled = false;
   /** Whether every reply fails at once, because the leader has lost entries or its term. */
   isClosed = false;
-  readonly #deps: ReplyQueueDeps<Slot>;
+  readonly #deps: UncommittedRepliesDeps<Slot>;
   #waitedRounds = 0;
 
-  constructor(deps: ReplyQueueDeps<Slot>) {
+  constructor(deps: UncommittedRepliesDeps<Slot>) {
     this.#deps = deps;
   }
 
