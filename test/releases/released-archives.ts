@@ -22,7 +22,7 @@ function contentsOf({ tables, libraries }: ReleaseContents, name: string) {
   return { keys: unorderedKeys(tables[name]), libraries: libraries?.[name] };
 }
 
-async function checkRestores(release: string): Promise<void> {
+async function checkRestores(release: string, moments: readonly (keyof typeof MOMENTS)[]): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "pika-archive-"));
   const target = new ProcessCluster(directory);
   onTestFinished(() => target.end("SIGKILL").finally(() => rmSync(directory, { recursive: true, force: true })));
@@ -36,13 +36,13 @@ async function checkRestores(release: string): Promise<void> {
   const redis = new Redis({ host: "127.0.0.1", port });
   onTestFinished(() => redis.disconnect());
   for (const table of Object.keys(archivedTables(levelOf(release)))) {
-    for (const [moment, flags] of Object.entries(MOMENTS)) {
+    for (const moment of moments) {
       const restored = await run(PIKA, [
         "restore",
         ...archive,
         "--table",
         table,
-        ...flags,
+        ...MOMENTS[moment],
         `redis://127.0.0.1:${port}`,
       ]);
       expect(restored).toMatchObject({ code: 0, stderr: "" });
@@ -76,9 +76,13 @@ async function checkChanges(release: string): Promise<void> {
   expect(stdout).not.toMatch(/^\{"type":"(gap|damage)"/m);
 }
 
+export function testLatestMoment(release: string): void {
+  test(`the archive of ${release} is intact, and restores its tables`, () => checkRestores(release, ["latest"]));
+}
+
 export function describeReleasedArchive(release: string): void {
   describe(`the archive of ${release}`, () => {
-    test("is intact, and restores its tables at two moments", () => checkRestores(release));
+    test("is intact, and restores its tables at two moments", () => checkRestores(release, ["first", "latest"]));
     test("gives pika changes the keys that changed", () => checkChanges(release));
   });
 }
