@@ -26,7 +26,7 @@ import { sizeOfPieces } from "../wire/pieces.ts";
 import { REPEATED } from "./abandoned-calls.ts";
 import { isShareable, type SharedRead, type StoppedRead } from "./abandoned-reads.ts";
 import type { CallWorld } from "./call-world.ts";
-import type { AskedCall } from "./forwarding/asked-runs.ts";
+import type { AskedCall, ReplyLoss } from "./forwarding/asked-runs.ts";
 import type { SendWindow } from "./forwarding/send-window.ts";
 import { LANE_WAITS } from "./lane-waits.ts";
 import type { Attempt, Pace } from "./local-slots.ts";
@@ -351,8 +351,13 @@ export class OpenCall implements AskedCall, SharedRead {
     }
   }
 
-  onLost(why: string, isLinkOpen: boolean): void {
+  onLost({ why, isLinkOpen, waitedMs }: ReplyLoss): void {
     if (this.state !== "sent") return;
+    if (waitedMs > 0 && this.ticket !== undefined && this.deadlineMs === 0) {
+      const { clock, routes } = this.lane.world;
+      const nowMs = clock.monotonicMs();
+      this.deadlineMs = Math.min(this.lane.waitEndMs(nowMs), nowMs + routes.waitMs - waitedMs);
+    }
     if (this.call.isWrite) this.#doubt(outcomeUnknownText(why), isLinkOpen);
     else if (this.checkDeadline()) this.fail(UNREACHABLE);
     else this.comeBack();

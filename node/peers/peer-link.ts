@@ -141,6 +141,8 @@ export class PeerLink {
   readonly #refusedTables = new Set<number>();
   #hasHeard = false;
   #needsPing = true;
+  /** If the link was closed because its peer was silent, for how long at least. Otherwise 0. */
+  timedOutMs = 0;
   #silentIntervals = 0;
   /** The number of silent intervals that do not count, because the peer reported that it was busy. */
   #excusedIntervals = 0;
@@ -458,6 +460,7 @@ export class PeerLink {
     const allowedIntervals = this.#options.limits.maxSilentIntervals + this.#extraIntervals + this.#excusedIntervals;
     if (this.#silentIntervals >= allowedIntervals) {
       this.#socket.destroy();
+      this.timedOutMs = this.#options.limits.maxSilentIntervals * this.#options.limits.pingIntervalMs;
       this.close("the peer is silent");
       return;
     }

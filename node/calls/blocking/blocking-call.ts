@@ -13,6 +13,7 @@
  */
 
 import type { NodeId } from "../../meta/ids.ts";
+import type { ReplyLoss } from "../forwarding/asked-runs.ts";
 import { type CallLane, type FirstAttempt, OpenCall, settlerOf } from "../open-call.ts";
 import type { Sender } from "../receipts/senders.ts";
 import { dependencyOf } from "../replies/dependencies.ts";
@@ -221,15 +222,15 @@ export class BlockingCall extends OpenCall {
     else super.onRefused();
   }
 
-  override onLost(why: string, isLinkOpen: boolean): void {
+  override onLost(loss: ReplyLoss): void {
     if (this.state !== "sent") return;
     if (!this.call.isWrite) {
       if (this.checkDeadline()) this.answer(this.#blocking.released ?? [errorReply(UNREACHABLE)]);
       else this.#waitOn();
     } else if (this.ticket === undefined && mayPopAgain(this.call)) {
       this.recall = undefined;
-      this.#awaitTakeover(why, this.lane.world.clock.monotonicMs());
-    } else super.onLost(why, isLinkOpen);
+      this.#awaitTakeover(loss.why, this.lane.world.clock.monotonicMs());
+    } else super.onLost(loss);
   }
 
   /**

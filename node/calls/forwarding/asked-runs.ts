@@ -19,6 +19,15 @@ import type { Reply } from "../replies/replies.ts";
 import { isBlocking, type SlotCall } from "../slot-call.ts";
 import type { ForwardRoom } from "./forward-room.ts";
 
+/** Why a forwarded call will get no answer. */
+export interface ReplyLoss {
+  readonly why: string;
+  /** Whether the peer may still execute the call. */
+  readonly isLinkOpen: boolean;
+  /** For how long the peer had been silent. That time counts towards a write's wait for a leader. */
+  readonly waitedMs: number;
+}
+
 /** A call that is sent to a peer. It gets exactly one result. */
 export interface AskedCall {
   readonly call: SlotCall;
@@ -51,7 +60,7 @@ export interface AskedCall {
    */
   onRefused(hasBlocked?: boolean): void;
   /** No answer will come, because the link broke, or because this node has given up on the peer while the link is open. */
-  onLost(why: string, isLinkOpen: boolean): void;
+  onLost(loss: ReplyLoss): void;
 }
 
 /** Takes the place of a call that has stopped waiting, and drops the answer that the peer still owes. */
