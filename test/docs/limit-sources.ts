@@ -265,7 +265,7 @@ export const LIMIT_SOURCES: Record<string, readonly (string | number | typeof ME
   "keeps its peer links": ["busy-peers: MAX_STALL_MS"],
 
   // Between nodes
-  "that survives a failover": ["MAX_LOGGED_REPLY_BYTES"],
+  "that survives a failover": ["MAX_LOGGED_REPLY_BYTES", "MAX_POP_REPLY_BYTES"],
   "that a node remembers": ["MAX_RECEIPTS", "MAX_SENDERS", MEASURED, "receipt-index: KEEP_MS"],
   "before a hand-over |": ["WARMING_LIMIT_MS", "STOP_WARMING_LIMIT_MS", "warm-receiver: WINDOW_BYTES"],
   "an archiver that is behind": [

@@ -5,13 +5,12 @@ import type { Receipt } from "../../binlog/receipts/receipt.ts";
 import type { DataCommand } from "../../commands/table/command.ts";
 import type { Ticket } from "../../meta/ticket.ts";
 import type { WorkingMemory } from "../../resp/working-memory.ts";
-import { MAX_ENTRY_BYTES } from "../slot-data.ts";
 import type { RunSlot } from "../transactions/run-slot.ts";
 
 /** A longer reply is not logged, unless it is a pop's. */
 export const MAX_LOGGED_REPLY_BYTES = 64 * 1024;
-/** A pop's reply may be the only copy of its elements. This limit leaves room in the entry for the command. */
-const MAX_POP_REPLY_BYTES = MAX_ENTRY_BYTES / 2 + 1024 * 1024;
+/** A pop's reply may be the only copy of its elements. This limit fits the largest element, and leaves room for the command. */
+const MAX_POP_REPLY_BYTES = 513 * 1024 * 1024;
 
 export interface TicketedWrite {
   readonly ticket: Ticket;

@@ -55,7 +55,7 @@ beforeEach(async () => {
   follower = new ReplicationFollower({
     ...deps,
     onLost: () => {},
-    findLog: () => undefined,
+    findLog: () => replica,
     wantsTogether: () => true,
   });
   server = new PositionServer({
