@@ -200,7 +200,8 @@ export class AskedPeer {
       asked.recall?.();
       this.#alone.set(id, new AbandonedCall(asked));
     }
-    for (const asked of [...alone.map(([, one]) => one), ...inRuns]) asked.onLost({ why, isLinkOpen: true, waitedMs: 0 });
+    for (const asked of [...alone.map(([, one]) => one), ...inRuns])
+      asked.onLost({ why, isLinkOpen: true, waitedMs: 0 });
   }
 
   onClose(reason: string): void {
