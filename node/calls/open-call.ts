@@ -16,6 +16,7 @@
 
 import { assert } from "../base/assert.ts";
 import type { NodeId } from "../meta/ids.ts";
+import { RENEW_MS } from "../meta/lease-rules.ts";
 import { OUTPUT_LIMIT_TEXT, type ReplyWriter } from "../resp/reply.ts";
 import type { ScriptNeed } from "../scripts/attendance.ts";
 import type { CallLoads } from "../shard/misses/call-loads.ts";
@@ -351,16 +352,21 @@ export class OpenCall implements AskedCall, SharedRead {
     }
   }
 
-  onLost({ why, isLinkOpen, waitedMs }: ReplyLoss): void {
+  onLost({ why, isLinkOpen, silentMs }: ReplyLoss): void {
     if (this.state !== "sent") return;
-    if (waitedMs > 0 && this.ticket !== undefined && this.deadlineMs === 0) {
-      const { clock, routes } = this.lane.world;
-      const nowMs = clock.monotonicMs();
-      this.deadlineMs = Math.min(this.lane.waitEndMs(nowMs), nowMs + routes.waitMs - waitedMs);
-    }
+    if (silentMs > 0 && this.ticket !== undefined && this.deadlineMs === 0) this.#countSilence(this.ticket, silentMs);
     if (this.call.isWrite) this.#doubt(outcomeUnknownText(why), isLinkOpen);
     else if (this.checkDeadline()) this.fail(UNREACHABLE);
     else this.comeBack();
+  }
+
+  /** Shortens the wait for a leader by the time for which the write has already waited for a silent peer. */
+  #countSilence({ sinceMs }: SentTicket, silentMs: number): void {
+    const { clock, routes, forwardingClient } = this.lane.world;
+    const nowMs = clock.monotonicMs();
+    // A ticket has the time of the last heartbeat round before its write was sent.
+    const waitedMs = Math.min(silentMs, forwardingClient.roundMs - sinceMs - RENEW_MS);
+    this.deadlineMs = Math.min(this.lane.waitEndMs(nowMs), nowMs + routes.waitMs - waitedMs);
   }
 
   /** Begins to find out whether a write has run. If that is impossible, the write fails with the error `text`. */

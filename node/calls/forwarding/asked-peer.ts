@@ -201,13 +201,13 @@ export class AskedPeer {
       this.#alone.set(id, new AbandonedCall(asked));
     }
     for (const asked of [...alone.map(([, one]) => one), ...inRuns])
-      asked.onLost({ why, isLinkOpen: true, waitedMs: 0 });
+      asked.onLost({ why, isLinkOpen: true, silentMs: 0 });
   }
 
   onClose(reason: string): void {
     const why = `the link to the node that leads the slot broke (${reason})`;
     const { sent, unsent } = this.#runs.takeAll();
-    const loss = { why, isLinkOpen: false, waitedMs: this.link.timedOutMs };
+    const loss = { why, isLinkOpen: false, silentMs: this.link.timedOutMs };
     for (const asked of [...this.#alone.values(), ...sent]) asked.onLost(loss);
     for (const asked of unsent) asked.onRefused();
     this.#alone.clear();

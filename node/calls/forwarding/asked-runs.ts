@@ -25,7 +25,7 @@ export interface ReplyLoss {
   /** Whether the peer may still execute the call. */
   readonly isLinkOpen: boolean;
   /** For how long the peer had been silent. That time counts towards a write's wait for a leader. */
-  readonly waitedMs: number;
+  readonly silentMs: number;
 }
 
 /** A call that is sent to a peer. It gets exactly one result. */

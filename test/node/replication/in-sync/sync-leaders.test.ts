@@ -649,10 +649,13 @@ describe("with minInSyncReplicas", () => {
     const client = await cluster.write(cluster.client(), `MULTI\r\nINCR b\r\nEXEC\r\n`);
     const reader = cluster.client().send("GET b\r\n");
     await cluster.settle();
-    lease.set(Number.NEGATIVE_INFINITY);
+    // Each topology renews the lease here, because the test has no managers.
+    const isHeld = vi.spyOn(lease, "isHeld", "get").mockReturnValue(false);
     cluster.mark(["member", "out"]);
     await cluster.settle();
     expect([withoutQueued(client.received), reader.received]).toEqual(["", ""]);
+    isHeld.mockRestore();
+    lease.set(Number.NEGATIVE_INFINITY);
     lease.set(Number.POSITIVE_INFINITY);
     await reader.expect("$1\r\n1\r\n");
     await client.until(() => withoutQueued(client.received) === `-${UNREPLICATED_WRITE}\r\n`);
