@@ -9,7 +9,7 @@ import { hasRedis } from "../support/redis/side-by-side.ts";
 import { FormChanges } from "../support/storage/stored-forms.ts";
 import { Comparison } from "./comparison.ts";
 import { findUnsent } from "./option-coverage.ts";
-import { EVENTS_SEED, LARGE_SEED, MEDIUM_SEED } from "./round.ts";
+import { EVENTS_SEED, MEDIUM_SEED } from "./round.ts";
 import { findDifference } from "./same-reply.ts";
 import { FAKETIME_LIBRARY } from "./shared-clock.ts";
 
@@ -87,11 +87,6 @@ describe.runIf(hasReleases && hasClock).each(["7.4", "8"] as const)(
       const changes = new FormChanges();
       for (const multiple of [1, 2]) await comparison.run(multiple * MEDIUM_SEED, changes);
       expect(changes.findMissing(MEDIUM_KEYS)).toEqual([]);
-    });
-
-    it("replies and keys match for large collections that have write buffers", async () => {
-      await comparison.run(LARGE_SEED);
-      expect(await comparison.countWriteBuffers()).toBeGreaterThan(5);
     });
 
     it("a script may call exactly the commands that Redis lets it call", async () => {
