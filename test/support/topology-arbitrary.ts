@@ -14,6 +14,11 @@ import type {
 } from "../../node/meta/topology/topology.ts";
 
 export const CLUSTER = "c".repeat(32) as ClusterId;
+/**
+ * The secret of the nodes that run inside a test's process. All workers use the same node ids, and a node may still dial a port
+ * that another worker has got since. With a shared secret, that link would replace one of the other test's links.
+ */
+export const PEER_SECRET = `the secret of process ${process.pid}`;
 
 /** Returns the node id that is `number` in hex, padded with zeros. */
 export function nodeIdOf(number: number): NodeId {

@@ -14,7 +14,7 @@ import { createCalls } from "../../support/nodes/test-calls.ts";
 import type { Crash } from "../../support/replication/replica-machine.ts";
 import { ReplicaMachine } from "../../support/replication/replica-machine.ts";
 import { TABLE } from "../../support/storage/test-log.ts";
-import { CLUSTER, nodeIdOf, topologyNode } from "../../support/topology-arbitrary.ts";
+import { CLUSTER, nodeIdOf, PEER_SECRET, topologyNode } from "../../support/topology-arbitrary.ts";
 import { waitFor } from "../../support/wait-for.ts";
 
 const NUMBERS = [1, 2, 3];
@@ -48,7 +48,7 @@ class PeeredMachines {
   async start(number: number): Promise<void> {
     await this.machine(number).start(this.#options);
     const peering = new Peering(
-      { identity: { cluster: CLUSTER, node: nodeIdOf(number) }, host: "127.0.0.1", port: 0, secret: "secret" },
+      { identity: { cluster: CLUSTER, node: nodeIdOf(number) }, host: "127.0.0.1", port: 0, secret: PEER_SECRET },
       {
         clock: new SystemClock(),
         logger: silentLogger,

@@ -25,7 +25,7 @@ import { RespClient } from "../clients/resp-client.ts";
 import type { MemoryFileSystem } from "../storage/memory-file-system.ts";
 import { createDataPlane, TestDisk } from "../storage/test-data-plane.ts";
 import { LOG_IDENTITY } from "../storage/test-log.ts";
-import { topologyNode } from "../topology-arbitrary.ts";
+import { PEER_SECRET, topologyNode } from "../topology-arbitrary.ts";
 import { waitFor } from "../wait-for.ts";
 import { ScriptedTopology } from "./scripted-topology.ts";
 import { createCalls } from "./test-calls.ts";
@@ -116,7 +116,7 @@ export class LiveNode {
     const peering =
       membership &&
       new Peering(
-        { identity, host: HOST, port: 0, secret: "secret" },
+        { identity, host: HOST, port: 0, secret: PEER_SECRET },
         {
           clock,
           calls,

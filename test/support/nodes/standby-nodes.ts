@@ -17,7 +17,7 @@ import type { SlotShard } from "../../../node/shard/slot-shard.ts";
 import { MAX_PIECE_BYTES, type StandbySlot } from "../../../node/shard/standby/standby-slot.ts";
 import { streamOf } from "../standby/standby-machines.ts";
 import { TestDataPlane, TestDisk } from "../storage/test-data-plane.ts";
-import { CLUSTER, nodeIdOf } from "../topology-arbitrary.ts";
+import { CLUSTER, nodeIdOf, PEER_SECRET } from "../topology-arbitrary.ts";
 import { waitFor } from "../wait-for.ts";
 import { LinkedNodes } from "./linked-nodes.ts";
 
@@ -38,7 +38,7 @@ export class StandbyNodes extends LinkedNodes {
     {
       clock: new SystemClock(),
       logger: silentLogger,
-      secret: createPeerSecret("secret"),
+      secret: createPeerSecret(PEER_SECRET),
       random: () => 0,
       atTurnEnd: queueMicrotask,
       handlers: this.links.handlers,

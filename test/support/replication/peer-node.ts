@@ -19,7 +19,7 @@ import { createPeerSecret } from "../../../node/peers/peer-secret.ts";
 import { PeerServer } from "../../../node/peers/peer-server.ts";
 import { topologyWith } from "../nodes/scripted-topology.ts";
 import { askedCall, createCalls } from "../nodes/test-calls.ts";
-import { CLUSTER, nodeIdOf, topologyNode } from "../topology-arbitrary.ts";
+import { CLUSTER, nodeIdOf, PEER_SECRET, topologyNode } from "../topology-arbitrary.ts";
 import { waitFor } from "../wait-for.ts";
 
 const ignore = (): void => {};
@@ -145,7 +145,7 @@ export class PeerNode implements PeerLinkEvents {
     const identity = { cluster: options.cluster ?? CLUSTER, node: this.id };
     const clock = options.clock ?? new SystemClock();
     const logger = options.logger ?? silentLogger;
-    const secret = createPeerSecret(options.secret ?? "secret");
+    const secret = createPeerSecret(options.secret ?? PEER_SECRET);
     const { tls, explainsSilence } = options;
     const limits = { ...DEFAULT_LINK_LIMITS, ...options.limits };
     this.calls = options.calls ?? createCalls();
