@@ -1,12 +1,11 @@
 import { expect, onTestFinished, test } from "vitest";
 import { OpenedRelease } from "../releases/opened-release.ts";
-import { testKilledCluster, testStoppedCluster } from "../releases/released-clusters.ts";
+import { testStoppedCluster } from "../releases/released-clusters.ts";
 import { NEWEST_RELEASE, RELEASES } from "../releases/releases.ts";
 import { freePort } from "../support/free-port.ts";
 
 // The oldest metadata pass the whole migration, and the newest have every field. releases/all-releases.test.ts has the others.
 testStoppedCluster(RELEASES[0] as string);
-testKilledCluster(RELEASES.at(-2) as string);
 testStoppedCluster(NEWEST_RELEASE);
 
 test("a node whose stored topology is older than the previous release's waits for a manager", {

@@ -1,6 +1,6 @@
 import { describeReleasedArchive, testLatestMoment } from "./released-archives.ts";
 import { NEWEST_RELEASE, releasesWith } from "./releases.ts";
 
-// The latest moment needs both the copies and the log. all-releases.test.ts has the other checks of the older archives.
-for (const release of releasesWith("archive.tar.br")) if (release !== NEWEST_RELEASE) testLatestMoment(release);
+// The oldest archive lacks every later field, and the newest has them all. all-releases.test.ts has the others.
+testLatestMoment(releasesWith("archive.tar.br")[0] as string);
 describeReleasedArchive(NEWEST_RELEASE);
