@@ -63,10 +63,8 @@ test-all: test-tools test build ## run those, and the tests with Redis, etcd, a 
 	TEST_BUDGET=0.3 $(VITEST) --project slow --maxWorkers $(SLOW_WORKERS)
 	$(VITEST) --project kube --maxWorkers $(WAITING_WORKERS)
 	$(VITEST) --project e2e --maxWorkers $(WORKERS)
-	@# Nothing may run beside these: even at the lowest priority, a busy core makes them twice as slow.
+	@# Nothing may run beside this: even at the lowest priority, a busy core makes it twice as slow.
 	$(VITEST) test/cluster/install.test.ts
-	@# No test asserts timing, so the clients wait longer than by default. The nightly run keeps their defaults.
-	$(RUN_PART) test-long programs --setting 640Mi --timeout 60 short
 
 .PHONY: test-tools
 test-tools: install ## install, once a machine, the programs that the longer tests need

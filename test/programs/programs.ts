@@ -21,7 +21,7 @@ export interface Program {
    * In the `quickstart` setting it connects to the other one, so that two runs cover both settings and both kinds of node.
    */
   readonly entry: Entry;
-  /** Whether the program is short enough to run in CI. */
+  /** Whether the program takes only seconds. */
   readonly isShort?: boolean;
 }
 
