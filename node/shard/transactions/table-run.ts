@@ -474,7 +474,7 @@ export class TableRun implements LastingRun, SlotTransactions, TableSlots {
 
   /**
    * Appends the log entries, and commits the transactions.
-   * @param receipt is logged if the run has any effect, even one without changes, such as a published message.
+   * @param receipt is logged if the run has changed data or published a message.
    * @throws `CommandRefused` before any change.
    */
   commit(receipt?: Receipt): void {
